@@ -178,6 +178,76 @@ fn a_check_passes_with_accepted_findings_and_then_leaves_nothing() {
 }
 
 #[test]
+fn the_shards_of_a_check_merge_into_its_report_and_a_missing_one_is_noticed() {
+    let shell = with_lossy_scenario();
+    let check = "retrial check early.scenario.toml --only kill,terminate,reset --pairs 0";
+    shell.run(&format!("for it in 0 1 2; do {check} --shard $it/3 --out $it; done; {check} --shard 2/3 --seed 9 --out other; true"));
+    let report = |line: &str| {
+        let output = shell.try_run(&format!("{line} --json"));
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        serde_json::from_slice::<retrial_harness::report::CheckReport>(&output.stdout).unwrap()
+    };
+    let (whole, merged) = (
+        report(check),
+        report("retrial check --merge 2/report.json 0/report.json 1/report.json --out merged"),
+    );
+    assert_eq!(
+        (&merged.headline, merged.coverage.faults, &merged.outputs),
+        (&whole.headline, whole.coverage.faults, &whole.outputs)
+    );
+    let rows = |report: &retrial_harness::report::CheckReport| {
+        Vec::from_iter(
+            report
+                .matrix
+                .rows
+                .iter()
+                .skip(1)
+                .map(|row| (row.faults.clone(), row.tried, row.untried.clone())),
+        )
+    };
+    assert_eq!(rows(&merged), rows(&whole));
+    assert_eq!(shell.try_run(merged.findings[0].command.as_ref().unwrap()).status.code(), Some(1));
+    for (shards, error) in [
+        ("0 2", "shard 1/3 is missing"),
+        ("0 1 1 2", "both of shard 1"),
+        ("0 1 other", "different checks"),
+    ] {
+        let files = shards.replace(' ', "/report.json ") + "/report.json";
+        let output = shell.try_run(&format!("retrial check --merge {files} --out merged"));
+        assert!(
+            output.status.code() == Some(2)
+                && String::from_utf8_lossy(&output.stderr).contains(error),
+            "{output:?}"
+        );
+        shell.run("test ! -e merged/report.json");
+    }
+}
+
+#[test]
+fn a_signal_ends_a_check_with_the_finding_that_it_has_shown_and_saved() {
+    let shell = with_lossy_scenario();
+    let script = format!(
+        "{CHECK} --for 100h >out 2>err & until grep -qs 'retrial run' err; do sleep 0.1; done
+         test -s retrial-out/early/{FINDING}.scenario.toml && kill $! && wait $!; echo $?; cat out"
+    );
+    let (out, _) = shell.run(&script);
+    assert!(out.starts_with("130\n") && out.contains("\nINTERRUPTED  after "), "{out}");
+    assert_eq!(shell.try_run(out.lines().last().unwrap()).status.code(), Some(1), "{out}");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_budget_ends_a_check_within_a_trial_that_never_would() {
+    let shell = Shell::new();
+    let output = shell.try_run(
+        "retrial check --budget 1s --min-coverage 1 --out out -- sh -c 'while :; do :; done'",
+    );
+    assert_eq!(output.status.code(), Some(130), "{output:?}");
+    assert!(output.stdout.ends_with(b"INTERRUPTED  before the first fault\n"), "{output:?}");
+    shell.run("grep -q interrupted out/report.json");
+}
+
+#[test]
 fn results_that_cannot_be_written_in_the_checkout_go_to_a_temporary_directory() {
     let shell = with_lossy_scenario();
     // Permissions would not stop root.

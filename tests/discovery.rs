@@ -100,6 +100,73 @@ consumer.close()
     assert_has(&error, &["exited without an error", "keep polling"]);
 }
 
+/// Reads the first `TOPICS` topics, and posts the `BODY` of each record that has one.
+const CHARGER: &str = r#"
+import json, urllib.request
+from confluent_kafka import Consumer
+consumer = Consumer({"bootstrap.servers": "kafka:9092", "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
+consumer.subscribe(["orders", "refunds"][:TOPICS])
+while True:
+    if (record := consumer.poll(1)) and not record.error():
+        if body := BODY:
+            urllib.request.urlopen("http://payments/charges", body)
+        consumer.commit(record, asynchronous=False)
+"#;
+
+#[test]
+#[ignore = "needs Python"]
+fn a_contract_from_brief_serial_runs_raises_no_alarm_about_a_later_record() {
+    // The first 60 orders are charged, and then every other.
+    let body = r#"(n := int(json.loads(record.value())["id"][6:])) < 60 or n % 2"#;
+    let program =
+        CHARGER.replace("TOPICS", "1").replace("BODY", &format!("({body}) and record.value()"));
+    let report = Project::new(&[("main.py", &program)]).check(
+        0,
+        &[
+            "--value",
+            r#"{"id": "order-{i}"}"#,
+            "--only=terminate,reset",
+            "--pairs=0",
+            "--set=contract.billing.waive.'gaps in POST payments/charges'='sampled'",
+        ],
+    );
+    assert_has(&report, &["The check begins again", "PASS"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn plain_avro_is_tried_for_a_topic_that_causes_nothing_with_a_schema_from_elsewhere() {
+    // A plain value begins with the length of its text, and a framed one with 0.
+    let body = r#"record.value().lstrip(b"\0")[1:] if record.topic() == "refunds" or record.value()[0] else None"#;
+    let program = CHARGER.replace("TOPICS", "2").replace("BODY", &format!("({body})"));
+    let schema = r#"{"type": "record", "name": "order-created", "fields": [{"name": "id", "type": "string"}]}"#;
+    let elsewhere = Project::new(&[("order.avsc", schema)]);
+    let samples = r#"{"topic": "orders", "payload": "{\"id\": \"ORD-10482\"}"}
+        {"topic": "refunds", "payload": "{\"id\": \"REF-10482\"}"}"#;
+    let project = Project::new(&[("main.py", &program), ("samples.jsonl", samples)]);
+    let schemas = ["orders", "refunds"].map(|topic| {
+        format!("--schema={topic}={}", elsewhere.0.path().join("order.avsc").display())
+    });
+    project.check(0, &["--records=samples.jsonl", &schemas[0], &schemas[1], "--write=found.toml"]);
+    let scenario = project.read("found.toml");
+    assert!(
+        scenario.contains("order-created") && !scenario.contains("schema-registry"),
+        "{scenario}"
+    );
+    assert_has(&scenario, &["sample = \"input\"", "sample = \"input2\""]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_program_without_outputs_is_told_how_far_it_got() {
+    let program = CHARGER.replace("TOPICS", "1").replace("BODY", r#"print("invalid order")"#);
+    let error = Project::new(&[("main.py", &program)]).check(2, &["--value", SAMPLE]);
+    assert_has(
+        &error,
+        &["It has fetched", "sent no request to a peer, and printed `invalid order` last"],
+    );
+}
+
 #[test]
 #[ignore = "needs Python"]
 fn a_group_may_have_the_name_of_its_topic_and_of_a_host_that_it_calls() {

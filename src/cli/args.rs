@@ -243,6 +243,10 @@ pub(super) struct Check {
     #[arg(long, value_name = "K/N", default_value = "0/1")]
     pub shard: Shard,
 
+    /// Run nothing, and merge the report.json of every shard into one report and one exit code
+    #[arg(long, value_name = "REPORT", num_args = 1.., conflicts_with_all = ["file", "program", "shard", "write", "update", "budget", "expect", "only", "skip", "output", "overrides"])]
+    pub merge: Vec<PathBuf>,
+
     /// Allow a scenario that uses the Apache Kafka in this directory
     #[arg(long, value_name = "DIR")]
     pub kafka: Option<String>,

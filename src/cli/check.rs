@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,12 +12,13 @@ use retrial_check::{
     finding_text,
 };
 use retrial_env::Lock;
-use retrial_harness::report::{CheckReport, Conclusion, Finding, Severity, Status};
+use retrial_harness::report::{CheckReport, Conclusion, Finding, Severity, Shard, Status};
 use retrial_plan::{Plan, TextTemplate};
 use retrial_report::{Tone, fit, quoted};
-use retrial_scenario::{Acceptance, Scenario, toml_key};
+use retrial_scenario::{Acceptance, Scenario, to_toml, toml_key};
 use retrial_viewer::check_page;
 use tokio::signal::unix::SignalKind;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     args::Check,
@@ -48,8 +49,8 @@ const JUNIT: &str = "junit.xml";
 /// The most findings whose trials are repeated for the page. The others show only their evidence.
 const MAX_PAGE_RUNS: usize = 8;
 
-/// The size limit of a file of samples.
-const MAX_SAMPLE_BYTES: u64 = 64 << 20;
+/// The size limit of a file of samples, and of a report.
+const MAX_FILE_BYTES: u64 = 64 << 20;
 
 #[allow(
     clippy::disallowed_methods,
@@ -58,7 +59,13 @@ const MAX_SAMPLE_BYTES: u64 = 64 << 20;
 pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
     let began = Instant::now();
     let reports = [("--junit", args.junit.as_deref()), ("--html", args.html.as_deref())];
-    outputs::check(&reports, &[args.file.as_slice(), &args.records, &args.env_file].concat())?;
+    outputs::check(
+        &reports,
+        &[args.file.as_slice(), &args.records, &args.env_file, &args.merge].concat(),
+    )?;
+    if !args.merge.is_empty() {
+        return merge(args, streams);
+    }
     let interrupt = match streams.destination {
         Destination::Process => Interrupt::listen(&[SignalKind::terminate()]),
         Destination::Buffers => Interrupt::default(),
@@ -79,11 +86,13 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
                 args.seed.unwrap_or(1),
                 &options(args, None, Vec::new()),
             );
-            return conclude(&outcome, &Programs::here(), args, &limits, streams);
+            let session =
+                Session { args, limits: &limits, programs: Programs::here(), shard: None };
+            return session.conclude(&outcome, streams);
         }
         found => found.flatten(),
     };
-    let (plan, accepted) = plan(args, found.as_ref(), streams)?;
+    let (plan, accepted, text) = plan(args, found.as_ref(), streams)?;
     if !plan.is_repeatable() {
         bail!("this command needs a deterministic trial: no real time and no real server");
     }
@@ -96,61 +105,77 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         _ if args.json => {}
         _ => streams.print(&fit(&describe(&plan), streams.layout().width))?,
     }
-    let programs = Programs::of(&plan);
-    let mut outcome =
-        search(plan, options, &programs, args, &limits, streams).map_err(|error| match &found {
-            Some(found) => with_draft(&error.to_string(), found, args, &streams.consent.given),
-            None => error.into(),
-        })?;
+    let session = Session {
+        args,
+        limits: &limits,
+        programs: Programs::of(&plan),
+        shard: shard(&text, plan.run.seed, &options),
+    };
+    let mut outcome = session.search(plan, options, streams).map_err(|error| match &found {
+        Some(found) => with_draft(&error.to_string(), found, args, &streams.consent.given),
+        None => error.into(),
+    })?;
     if let Some(found) = found {
         outcome.add_discovery(found);
     }
-    conclude(&outcome, &programs, args, &limits, streams)
+    session.conclude(&outcome, streams)
 }
 
-/// Saves and prints the report of a check that has ended or has been stopped.
-fn conclude(
-    outcome: &Outcome,
-    programs: &Programs,
+/// Describes the shard that runs here; `None` if the check is not split. `scenario` has references in place of secrets.
+fn shard(scenario: &str, seed: u64, options: &Options) -> Option<Shard> {
+    let retrial_hunt::Shard { index, count } = options.shard;
+    let shared =
+        Options { shard: retrial_hunt::Shard { index: 0, count }, threads: 1, ..options.clone() };
+    let hash =
+        xxh3_64(format!("{} {seed} {shared:?} {scenario}", env!("CARGO_PKG_VERSION")).as_bytes());
+    (count > 1).then(|| Shard { index, count, check: format!("{hash:016x}") })
+}
+
+/// Merges the reports of shards.
+fn merge(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
+    let read = |file: &PathBuf| -> anyhow::Result<_> {
+        let report: CheckReport =
+            serde_json::from_slice(&scenarios::read(file, MAX_FILE_BYTES)?)
+                .with_context(|| format!("{} is not the {JSON} of a check", file.display()))?;
+        Ok((file.display().to_string(), report))
+    };
+    // They may be in the output directory, and an error must not leave a green report there.
+    let reports: anyhow::Result<Vec<_>> = args.merge.iter().map(read).collect();
+    let is_in_out = |file: &PathBuf| {
+        args.out.as_ref().is_some_and(|out| {
+            out.join(JSON).canonicalize().ok() == Some(file.canonicalize().unwrap_or_default())
+        })
+    };
+    if args.merge.iter().any(is_in_out) {
+        bail!("--out has the results of a shard, which the merged ones would replace");
+    }
+    discard_old_reports(args, streams)?;
+    let mut report = retrial_check::merge(reports?)?;
+    let results = args.out.as_deref().map(Results::at).transpose()?;
+    let saved = save_report(&mut report, &[], results.as_ref(), Duration::ZERO, args, streams);
+    print(&report, saved, args, streams)
+}
+
+/// Prints a report, and then the error with which saving it has failed: a full disk must not cost the result.
+fn print(
+    report: &CheckReport,
+    saved: anyhow::Result<()>,
     args: &Check,
-    limits: &Limits,
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
-    let mut report =
-        outcome.report(limits.interrupt.is_pressed() || !outcome.is_decided(args.min_coverage));
-    for question in report.questions.iter_mut().filter(|_| args.file.is_none()) {
-        let line = format!("contract.{}.{}", toml_key(&question.of), question.answer);
-        question.flag = Some(format!("--set {}", quoted(&line)));
-    }
-    let has_page = args.html.is_some() || args.out.is_some() || report.result != Conclusion::Pass;
-    let plans: Vec<_> = outcome
-        .findings
-        .iter()
-        .take(MAX_PAGE_RUNS)
-        .filter(|_| has_page)
-        .map(|finding| Arc::new(finding.plan()))
-        .collect();
-    let threads = threads(args.jobs);
-    let runs = limits.run(
-        streams,
-        move |updates| page_runs(&plans, threads, &updates),
-        |_, _| String::new(),
-    );
-    limits.interrupt.finish();
-    // A full disk must not cost the result.
-    let saved =
-        save(outcome, &mut report, &runs.unwrap_or_default(), programs, args, limits, streams);
     for warning in &report.warnings {
         streams.eprint(&format!("warning: {warning}\n"))?;
     }
     streams.print(&match args.json {
-        true => serde_json::to_string(&report)? + "\n",
-        false => retrial_check::text(&report, &streams.layout()),
+        true => serde_json::to_string(report)? + "\n",
+        false => retrial_check::text(report, &streams.layout()),
     })?;
     saved?;
     Ok(match report.result {
         Conclusion::Pass => Exit::AsExpected,
-        Conclusion::Fail if outcome.status() == Status::Crashed => Exit::Crashed,
+        Conclusion::Fail if report.findings.iter().any(|it| it.status == Status::Crashed) => {
+            Exit::Crashed
+        }
         Conclusion::Fail => Exit::NotAsExpected,
         Conclusion::Interrupted => Exit::Interrupted,
     })
@@ -182,15 +207,16 @@ fn results(args: &Check, scenario: &str, has_passed: bool) -> anyhow::Result<Opt
         shard.unwrap_or_default()
     );
     Results::remove(&name, args.file.as_slice());
-    (!has_passed).then(|| Results::named(&name)).transpose()
+    // The report of a shard is needed to merge them.
+    (!has_passed || args.shard.count > 1).then(|| Results::named(&name)).transpose()
 }
 
-/// Returns the plan to check and its known findings.
+/// Returns the plan to check, its known findings, and its text without the values of variables.
 fn plan(
     args: &Check,
     found: Option<&Discovered>,
     streams: &mut Streams,
-) -> anyhow::Result<(Plan, Vec<Acceptance>)> {
+) -> anyhow::Result<(Plan, Vec<Acceptance>, String)> {
     let scenario = match (&args.file, found) {
         (Some(file), _) => scenarios::load_one(file, &args.overrides)?
             .map_err(|problems| anyhow!("\n{problems}"))?,
@@ -211,11 +237,12 @@ fn plan(
     }
     let variant = args.variant.as_deref().filter(|it| *it != retrial_report::BASE);
     let mut plan = Arc::clone(scenarios::plan_of(&scenario, variant)?);
+    let text = to_toml(&plan);
     streams.consent.admit(&mut plan)?;
     streams.eprint(&streams.consent.unused(&[&plan]))?;
     let mut plan = Arc::unwrap_or_clone(plan);
     plan.run.seed = args.seed.unwrap_or(plan.run.seed);
-    Ok((plan, scenario.accepted))
+    Ok((plan, scenario.accepted, text))
 }
 
 /// True if a file does not exist, or is a draft.
@@ -242,7 +269,7 @@ fn samples(
     tombstones: &mut Vec<String>,
 ) -> anyhow::Result<Vec<Sample>> {
     let read = |file: &Path| {
-        String::from_utf8(scenarios::read(file, MAX_SAMPLE_BYTES)?).with_context(|| {
+        String::from_utf8(scenarios::read(file, MAX_FILE_BYTES)?).with_context(|| {
             format!("{} is not UTF-8. Write binary records as JSON (`kcat -s value=avro`), and pass --schema", file.display())
         })
     };
@@ -298,6 +325,12 @@ fn infer_scenario(
         topic: args.topic.clone(),
         line: args.line.clone(),
         outputs: args.output.clone(),
+        overrides: args
+            .overrides
+            .iter()
+            .filter(|it| it.starts_with("run.tune-jvm"))
+            .cloned()
+            .collect(),
         is_to_be_saved: args.write.is_some(),
     };
     let phase = move |updates: Updates| discover(&program, &mut |what| _ = updates.status(what));
@@ -349,44 +382,109 @@ fn options(args: &Check, found: Option<&Discovered>, accepted: Vec<Acceptance>) 
     }
 }
 
-/// Runs the search, and shows and saves each finding when it is found. If a limit is reached, returns the results so far.
-fn search(
-    plan: Plan,
-    options: Options,
-    programs: &Programs,
-    args: &Check,
-    limits: &Limits,
-    streams: &mut Streams,
-) -> Result<Outcome, CheckError> {
-    let (mut so_far, time) =
-        (Outcome::unstarted(&plan.name, plan.run.seed, &options), args.time.unwrap_or_default().0);
-    let mut shown = BTreeSet::new();
-    let on_results = |outcome: Outcome, streams: &Streams| {
-        let mut report = outcome.report(true);
-        let mut text = String::new();
-        if outcome.findings.is_empty() && !std::mem::take(&mut shown).is_empty() {
-            text += "    Those findings rest on a contract that longer serial runs do not confirm. The check begins again.\n";
-        }
-        let is_new = |index: &usize| {
-            shown.insert((report.findings[*index].severity, report.findings[*index].title.clone()))
+/// What the search and the reports of a check share.
+struct Session<'s> {
+    args: &'s Check,
+    limits: &'s Limits,
+    programs: Programs,
+    shard: Option<Shard>,
+}
+
+impl Session<'_> {
+    /// Runs the search, and shows and saves each finding when it is found. If a limit is reached, returns the results so far.
+    fn search(
+        &self,
+        plan: Plan,
+        options: Options,
+        streams: &mut Streams,
+    ) -> Result<Outcome, CheckError> {
+        let mut so_far = Outcome::unstarted(&plan.name, plan.run.seed, &options);
+        let mut shown = BTreeSet::new();
+        let on_results = |outcome: Outcome, streams: &Streams| {
+            let (mut report, mut text) = (self.report(&outcome, true), String::new());
+            if outcome.findings.is_empty() && !std::mem::take(&mut shown).is_empty() {
+                text += "    Those findings rest on a contract that longer serial runs do not confirm. The check begins again.\n";
+            }
+            let is_new = |index: &usize| {
+                shown.insert((
+                    report.findings[*index].severity,
+                    report.findings[*index].title.clone(),
+                ))
+            };
+            let new: Vec<_> = (0..report.findings.len()).filter(is_new).collect();
+            if new.iter().any(|index| report.findings[*index].severity == Severity::Failure) {
+                // If this fails, it does so again at the end, and is reported then.
+                let _ = self.save(&outcome, &mut report, &[], streams);
+            }
+            text.extend(
+                new.into_iter()
+                    .map(|index| announcement(&report.findings[index], self.limits, streams)),
+            );
+            so_far = outcome;
+            secrets::mask(&text).into_owned()
         };
-        let new: Vec<_> = (0..report.findings.len()).filter(is_new).collect();
-        if new.iter().any(|index| report.findings[*index].severity == Severity::Failure) {
-            // If this fails, it does so again at the end, and is reported then.
-            let _ = save(&outcome, &mut report, &[], programs, args, limits, streams);
+        let time = self.args.time.unwrap_or_default().0;
+        let phase = move |updates| retrial_check::check(&plan, &options, reporter(updates, time));
+        self.limits.run(streams, phase, on_results).unwrap_or(Ok(so_far))
+    }
+
+    fn report(&self, outcome: &Outcome, is_interrupted: bool) -> CheckReport {
+        let mut report =
+            CheckReport { shard: self.shard.clone(), ..outcome.report(is_interrupted) };
+        for question in report.questions.iter_mut().filter(|_| self.args.file.is_none()) {
+            let line = format!("contract.{}.{}", toml_key(&question.of), question.answer);
+            question.flag = Some(format!("--set {}", quoted(&line)));
         }
-        text.extend(
-            new.into_iter().map(|index| announcement(&report.findings[index], limits, streams)),
+        report
+    }
+
+    /// Saves and prints the report of a check that has ended or has been stopped.
+    fn conclude(&self, outcome: &Outcome, streams: &mut Streams) -> anyhow::Result<Exit> {
+        let Session { args, limits, .. } = *self;
+        let mut report = self.report(
+            outcome,
+            limits.interrupt.is_pressed() || !outcome.is_decided(args.min_coverage),
         );
-        so_far = outcome;
-        secrets::mask(&text).into_owned()
-    };
-    let ended = limits.run(
-        streams,
-        move |updates| retrial_check::check(&plan, &options, reporter(updates, time)),
-        on_results,
-    );
-    ended.unwrap_or(Ok(so_far))
+        let has_page =
+            args.html.is_some() || args.out.is_some() || report.result != Conclusion::Pass;
+        let shown = outcome.findings.iter().take(if has_page { MAX_PAGE_RUNS } else { 0 });
+        let (plans, threads) =
+            (Vec::from_iter(shown.map(|finding| Arc::new(finding.plan()))), threads(args.jobs));
+        let runs = limits.run(
+            streams,
+            move |updates| page_runs(&plans, threads, &updates),
+            |_, _| String::new(),
+        );
+        limits.interrupt.finish();
+        let saved = self.save(outcome, &mut report, &runs.unwrap_or_default(), streams);
+        print(&report, saved, args, streams)
+    }
+
+    /// Writes the findings and the reports, and adds their paths to the report. `runs` are the trials of the first findings.
+    fn save(
+        &self,
+        outcome: &Outcome,
+        report: &mut CheckReport,
+        runs: &[RecordedRun],
+        streams: &Streams,
+    ) -> anyhow::Result<()> {
+        let results = results(self.args, &report.name, report.result == Conclusion::Pass)?;
+        if let Some(results) = &results {
+            for (finding, shown) in outcome.findings.iter().zip(&mut report.findings) {
+                let file = results.new_path(&shown.title, "scenario.toml");
+                results.write(&file, &self.programs.add_to(&outcome.to_file(finding)))?;
+                shown.command = Some(self.programs.command(&file, &streams.consent.given));
+                shown.file = Some(file.display().to_string());
+            }
+            if let Some(tables) = Some(outcome.acceptances()).filter(|it| !it.is_empty()) {
+                let text = format!(
+                    "\n# At the end of a scenario, these keep known findings from failing its check.\n{tables}"
+                );
+                results.write(&results.new_path("accept", "toml"), &text)?;
+            }
+        }
+        save_report(report, runs, results.as_ref(), self.limits.began.elapsed(), self.args, streams)
+    }
 }
 
 /// Returns the callback of a search, which goes on at random until it has taken this time.
@@ -428,43 +526,23 @@ fn announcement(finding: &Finding, limits: &Limits, streams: &Streams) -> String
     format!("{label} [{seconds:5.1}s] {} under {under}\n{details}", finding.title)
 }
 
-/// Writes the findings and the reports, and adds their paths to the report. `runs` are the trials of the first findings.
-fn save(
-    outcome: &Outcome,
+/// Writes a report as JUnit XML, as a page and as JSON, and adds the path of the page to it.
+fn save_report(
     report: &mut CheckReport,
     runs: &[RecordedRun],
-    programs: &Programs,
+    results: Option<&Results>,
+    wall: Duration,
     args: &Check,
-    limits: &Limits,
     streams: &Streams,
 ) -> anyhow::Result<()> {
-    let results = results(args, &report.name, report.result == Conclusion::Pass)?;
-    if let Some(results) = &results {
-        for (finding, shown) in outcome.findings.iter().zip(&mut report.findings) {
-            let file = results.new_path(&shown.title, "scenario.toml");
-            results.write(&file, &programs.add_to(&outcome.to_file(finding)))?;
-            (shown.command, shown.file) = (
-                Some(programs.command(&file, &streams.consent.given)),
-                Some(file.display().to_string()),
-            );
-        }
-        if let Some(tables) = Some(outcome.acceptances()).filter(|it| !it.is_empty()) {
-            let text = format!(
-                "\n# At the end of a scenario, these keep known findings from failing its check.\n{tables}"
-            );
-            results.write(&results.new_path("accept", "toml"), &text)?;
-        }
-    }
     let write = |name, copy: Option<&Path>, text: &str| {
         results.iter().try_for_each(|it| it.write(&it.path(name)?, text))?;
         copy.map_or(Ok(()), |file| outputs::write(file, text))
     };
     let mut junit = Junit::new(streams.layout());
     junit.add_check(report);
-    write(JUNIT, args.junit.as_deref(), &junit.xml(limits.began.elapsed())?)?;
-    if let Some(file) =
-        args.html.clone().or(results.as_ref().map(|it| it.path(PAGE)).transpose()?)
-    {
+    write(JUNIT, args.junit.as_deref(), &junit.xml(wall)?)?;
+    if let Some(file) = args.html.clone().or(results.map(|it| it.path(PAGE)).transpose()?) {
         write(PAGE, args.html.as_deref(), &check_page(report, runs))?;
         report.page = Some(file.display().to_string());
     }

@@ -45,6 +45,20 @@ pub struct CheckReport {
     pub warnings: Vec<String>,
     /// The path of the HTML page, if one was written.
     pub page: Option<String>,
+    /// Set if it is the report of one shard, for `retrial check --merge`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<Shard>,
+}
+
+/// One part of a check that is split across machines.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Shard {
+    /// From 0.
+    pub index: u64,
+    /// The number of shards.
+    pub count: u64,
+    /// A hash of the scenario, the flags and the version of Retrial, which all shards of one check share.
+    pub check: String,
 }
 
 /// How a check ended.
@@ -55,7 +69,7 @@ pub enum Conclusion {
     Pass,
     /// A required claim was violated, or could not be judged.
     Fail,
-    /// A signal ended the search early.
+    /// A signal or the budget ended the search early.
     Interrupted,
 }
 
@@ -169,6 +183,9 @@ pub struct Claim {
     pub observed: String,
     /// `in 61 rounds`, or `under SIGKILL, SIGTERM`.
     pub extent: String,
+    /// The number of rounds in which it held.
+    #[serde(default)]
+    pub held: usize,
 }
 
 /// The rounds in which one claim was violated for one cause, or could not be judged.

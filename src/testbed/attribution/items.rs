@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_history::{Content, Field, Output};
 use retrial_plan::matches_pattern;
 
-use crate::{
-    ids::{Ids, Work, is_unmistakable},
-    template::MASKED,
-};
+use crate::ids::{Ids, Work, is_unmistakable};
 
 /// Content without its layout: the value of each field. The elements of a list are sorted, and joined with [`LIST`].
 pub(crate) type Fields = BTreeMap<String, String>;
+
+/// The placeholder of a masked value.
+pub(crate) const MASKED: &str = "{*}";
 
 pub(crate) const LIST: &str = " | ";
 

@@ -5,14 +5,12 @@ use retrial_plan::{longest_match, shortened};
 
 use crate::{
     ids::{Slots, is_unmistakable},
-    items::Fields,
+    items::{Fields, MASKED},
 };
 
 /// The `content` of an output in a contract.
 pub(crate) type Template = IndexMap<String, String>;
 
-/// The placeholder of a masked value.
-pub(crate) const MASKED: &str = "{*}";
 /// The placeholder of a value that is taken from the serial run.
 pub(crate) const SERIAL: &str = "{serial}";
 

@@ -20,9 +20,9 @@ use retrial_plan::{
 
 use crate::{
     ids::Work,
-    items::{Fields, is_masked},
+    items::{Fields, MASKED, is_masked},
     serial::{Class, Observed, SerialRun},
-    template::{self, Known, MASKED, contrast, differences, quoted},
+    template::{self, Known, contrast, differences, quoted},
 };
 
 /// The most differences that are listed.

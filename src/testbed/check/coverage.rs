@@ -8,6 +8,8 @@ use crate::rounds::Round;
 use crate::space::Fault;
 use crate::stage::Stage;
 
+pub(crate) const OF_OTHER_SHARDS: &str = "the faults of other shards";
+
 /// What a check has tried.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Coverage {
@@ -54,7 +56,7 @@ impl Coverage {
             .flat_map(|it| &it.faults)
             .map(|it| format!("{it}, which did not fire"));
         let others = [
-            (options.shard.count > 1, "the faults of other shards"),
+            (options.shard.count > 1, OF_OTHER_SHARDS),
             (!self.implied.is_empty(), "the longer forms of faults that have a finding"),
             (self.pairs.planned > options.pairs, "further pairs (--pairs)"),
             (true, "further timings and combinations (--for)"),

@@ -18,6 +18,7 @@
 //! | `reduce` | makes a finding minimal, and measures its failure rate |
 //! | `outcome`, `accept`, `coverage` | groups the results, and sets the known findings apart |
 //! | `report`, `matrix`, `topology`, `terminal` | builds the public `CheckReport`, and renders it as text |
+//! | `merge` | merges the reports of shards |
 
 mod accept;
 mod attempt;
@@ -29,6 +30,7 @@ mod error;
 mod expectations;
 mod faults;
 mod matrix;
+mod merge;
 mod options;
 mod outcome;
 mod outputs;
@@ -52,9 +54,10 @@ pub use contracts::propose;
 pub use discover::{Discovered, Program, Request, Response, Sample, discover};
 pub use error::CheckError;
 pub use expectations::expectations;
-pub use options::{Options, Progress};
+pub use merge::merge;
+pub use options::Options;
 pub use outcome::Outcome;
 pub use report::describe;
-pub use search::check;
+pub use search::{Progress, check};
 pub use space::Fault;
 pub use terminal::{finding_text, text};

@@ -5,6 +5,8 @@ use retrial_harness::report::{Cell, Column, Matrix, Row, Share, Status, Symptom}
 use crate::outcome::{Finding, Outcome};
 use crate::space::{Dimension, Fault, condition};
 
+pub(crate) const IN_OTHER_SHARDS: &str = "other shards have it";
+
 impl Outcome {
     pub(crate) fn matrix(&self) -> Matrix {
         let mut columns: Vec<Column> = Vec::new();
@@ -44,7 +46,7 @@ impl Outcome {
             _ if tried >= planned => None,
             [fault] if !self.options.allows(fault) => Some("--only or --skip excludes it"),
             [_] if self.is_cut_short => Some("the search was stopped"),
-            [_] if self.options.shard.count > 1 => Some("other shards have it"),
+            [_] if self.options.shard.count > 1 => Some(IN_OTHER_SHARDS),
             [fault] if self.coverage.implied.contains(&fault) => {
                 Some("its short form has a finding already")
             }

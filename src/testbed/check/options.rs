@@ -4,7 +4,7 @@ use retrial_hunt::Shard;
 use retrial_plan::Level;
 use retrial_scenario::Acceptance;
 
-use crate::{claims::Semantics, outcome::Outcome, space::Fault};
+use crate::{claims::Semantics, space::Fault};
 
 /// What a check requires, and how much it tries.
 #[derive(Clone, Debug)]
@@ -35,19 +35,4 @@ impl Options {
     pub(crate) fn allows(&self, fault: Fault) -> bool {
         (self.only.is_empty() || self.only.contains(&fault)) && !self.skip.contains(&fault)
     }
-}
-
-/// What a check is doing. Its caller may end each of these activities.
-#[derive(Clone, Copy, Debug)]
-pub enum Progress<'p> {
-    /// It has these results so far. Their order depends on the threads, and their findings may not be reduced yet.
-    Results(&'p Outcome),
-    /// It does this, for an unknown time.
-    Doing(&'static str),
-    /// It has run this many of the rounds that are planned so far.
-    Planned(usize, usize),
-    /// It has run those, and this many random ones. It goes on until it is stopped.
-    Random(usize),
-    /// It has reduced this many of its findings, and measured their failure rates.
-    Reducing(usize, usize),
 }

@@ -13,6 +13,10 @@ use crate::outcome::{Finding, Outcome};
 use crate::outputs::Remark;
 use crate::space::{Fault, add_condition, condition};
 
+/// What limits the verdict on duplicates if no program was killed: the note on an output, and the end of a claim's extent.
+pub(crate) const NO_KILL: &str = "no duplicate, but SIGKILL was not tried";
+pub(crate) const NOT_KILLED: &str = ", none of them with SIGKILL";
+
 /// Returns a sentence about each program under test: what it reads, and what counts as its work.
 pub fn describe(plan: &Plan) -> String {
     let mut text = String::new();
@@ -94,14 +98,15 @@ impl Outcome {
             _ => Conclusion::Fail,
         };
         let outputs = self.outputs();
+        let findings: Vec<_> = self.findings.iter().map(|it| self.finding_report(it)).collect();
         let report = CheckReport {
             version: report::VERSION,
             name: self.name.clone(),
             seed: self.seed,
             result,
-            headline: self.headline(result, &outputs),
+            headline: self.headline(result) + &headline_suffix(result, &findings, &outputs),
             claims: self.claims().map(|it| self.claim_report(it)).collect(),
-            findings: self.findings.iter().map(|it| self.finding_report(it)).collect(),
+            findings,
             topology: self.flows.topology(&outputs),
             outputs,
             matrix: self.matrix(),
@@ -111,6 +116,7 @@ impl Outcome {
             notes: self.notes().collect(),
             warnings: self.notices.sentences().collect(),
             page: None,
+            shard: None,
         };
         match &self.breach {
             Some((of, breach)) => with_breach(report, of, breach),
@@ -118,14 +124,13 @@ impl Outcome {
         }
     }
 
-    /// The last line may be the only one that is read, so that of a pass has what limits it.
-    fn headline(&self, result: Conclusion, outputs: &[Output]) -> String {
+    fn headline(&self, result: Conclusion) -> String {
         let share = self.coverage.singles();
         let tried = format!("{} of {}", share.tried, count(share.planned, "fault"));
         let with = |severity| self.findings.iter().filter(move |it| self.severity(it) == severity);
         let failure = with(Severity::Failure).next().map(|it| self.title(it));
         let accepted = with(Severity::Accepted).count();
-        let mut text = match (result, failure) {
+        match (result, failure) {
             (Conclusion::Interrupted, None) if share.planned == 0 => {
                 "before the first fault".to_owned()
             }
@@ -139,19 +144,7 @@ impl Outcome {
             }
             _ if share.tried == 0 => "no fault could be injected".to_owned(),
             _ => "a required claim was never checked".to_owned(),
-        };
-        let unjudged = outputs
-            .iter()
-            .filter(|it| matches!(it.verdict, Delivery::NotJudged | Delivery::Unknown));
-        for (number, noun) in [
-            (with(Severity::Failure).skip(1).count(), "more failure"),
-            (accepted, "accepted finding"),
-            (with(Severity::Allowed).count(), "allowed finding"),
-            (unjudged.filter(|_| result == Conclusion::Pass).count(), "unjudged output"),
-        ] {
-            text.extend((number > 0).then(|| format!("; {}", count(number, noun))));
         }
-        text
     }
 
     /// Returns the claims that have a line of their own.
@@ -219,7 +212,7 @@ impl Outcome {
         );
         let is_open =
             verdict == Delivery::AtLeastOnce && status(Symptom::Duplicate) == Status::Holds;
-        notes.extend(is_open.then(|| "no duplicate, but SIGKILL was not tried".to_owned()));
+        notes.extend(is_open.then(|| NO_KILL.to_owned()));
         let output = self.contracts.get(of).and_then(|it| it.select(Some(name)).next());
         notes.extend(output.into_iter().flat_map(|it| it.standing.notes()));
         Output { of: of.to_owned(), name: name.to_owned(), verdict, notes }
@@ -273,7 +266,7 @@ impl Outcome {
                 let others = tally.unchecked;
                 let others = (others > 0).then(|| format!("; {others} more had nothing to check"));
                 let is_mild = tally.claim.symptom == Symptom::Duplicate && !self.has_killed();
-                let limit = if is_mild { ", none of them with SIGKILL" } else { "" };
+                let limit = if is_mild { NOT_KILLED } else { "" };
                 (
                     holds,
                     format!(
@@ -300,6 +293,7 @@ impl Outcome {
             severity: severity.or(is_missing.then_some(Severity::Failure)),
             observed: format!("{} {verb}", tally.claim.of),
             extent: extent + if severity == Some(Severity::Accepted) { " (accepted)" } else { "" },
+            held: tally.held,
         }
     }
 
@@ -329,6 +323,29 @@ impl Outcome {
     }
 }
 
+/// Returns the end of the last line. That may be the only one that is read, so that of a pass has what limits it.
+pub(crate) fn headline_suffix(
+    result: Conclusion,
+    findings: &[report::Finding],
+    outputs: &[Output],
+) -> String {
+    let with = |severity| findings.iter().filter(move |finding| finding.severity == severity);
+    let unjudged = outputs
+        .iter()
+        .filter(|output| matches!(output.verdict, Delivery::NotJudged | Delivery::Unknown));
+    let counts = [
+        (with(Severity::Failure).skip(1).count(), "more failure"),
+        (with(Severity::Accepted).count(), "accepted finding"),
+        (with(Severity::Allowed).count(), "allowed finding"),
+        (unjudged.filter(|_| result == Conclusion::Pass).count(), "unjudged output"),
+    ];
+    counts
+        .into_iter()
+        .filter(|(number, _)| *number > 0)
+        .map(|(number, noun)| format!("; {}", count(number, noun)))
+        .collect()
+}
+
 /// Returns the faults of a finding's trial: `SIGKILL (billing after a commit); fails on 3 of 4 seeds`.
 fn trigger(Finding { attempt, rate, .. }: &Finding) -> String {
     let faults: Vec<_> = attempt.round().faults.iter().map(ToString::to_string).collect();
@@ -352,6 +369,7 @@ fn with_breach(report: CheckReport, of: &str, breach: &Breach) -> CheckReport {
         severity: Some(Severity::Failure),
         observed: title.clone(),
         extent: format!("under {under}"),
+        held: 0,
     };
     let finding = report::Finding {
         title: title.clone(),

@@ -14,7 +14,7 @@ use crate::accept::has_new_failure;
 use crate::attempt::{Attempt, Tried};
 use crate::contracts::is_confirmed;
 use crate::error::CheckError;
-use crate::options::{Options, Progress};
+use crate::options::Options;
 use crate::outcome::Outcome;
 use crate::planning::{Corpus, early_commits, pairs, singles};
 use crate::reduce::reduce;
@@ -25,6 +25,21 @@ use crate::stage::{Serial, Stage};
 
 /// The random rounds that are generated before the corpus learns from them.
 const GENERATION: usize = 96;
+
+/// What a check is doing. Its caller may end each of these activities.
+#[derive(Clone, Copy, Debug)]
+pub enum Progress<'p> {
+    /// It has these results so far. Their order depends on the threads, and their findings may not be reduced yet.
+    Results(&'p Outcome),
+    /// It does this, for an unknown time.
+    Doing(&'static str),
+    /// It has run this many of the rounds that are planned so far.
+    Planned(usize, usize),
+    /// It has run those, and this many random ones. It goes on until it is stopped.
+    Random(usize),
+    /// It has reduced this many of its findings, and measured their failure rates.
+    Reducing(usize, usize),
+}
 
 /// Checks the programs of a plan. The plan's own faults are ignored. `progress` may end the search, and has to end its random
 /// part.

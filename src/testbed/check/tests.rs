@@ -153,6 +153,33 @@ fn the_matrix_tells_a_violation_from_a_pass_and_from_what_was_not_tried() {
 }
 
 #[test]
+fn results_so_far_decide_a_check_only_with_a_failure_or_with_enough_coverage() {
+    let first = |plan: &Plan| {
+        let mut first = None;
+        let until_tried = |progress: Progress| {
+            if let Progress::Results(so_far) = progress
+                && so_far.coverage.singles().tried > 0
+            {
+                first.get_or_insert_with(|| so_far.clone());
+            }
+            if first.is_some() { ControlFlow::Break(()) } else { planned(progress) }
+        };
+        check(plan, &Options { threads: 1, ..options() }, until_tried).unwrap();
+        first.unwrap()
+    };
+    let clean = first(&plan(COMMITS_LAST));
+    let share = clean.coverage.singles();
+    let percent = (100 * share.tried / share.planned) as u8;
+    assert_eq!(
+        [None, Some(percent + 1), Some(percent)].map(|least| clean.is_decided(least)),
+        [false, false, true]
+    );
+    let early = COMMITS_LAST.replace(r#""process", "commit""#, r#""commit", "process""#);
+    let lossy = checked(&plan(&early), &Options { fails_fast: true, ..options() });
+    assert!(Outcome { is_unfinished: true, ..lossy }.is_decided(None));
+}
+
+#[test]
 fn a_finding_is_announced_during_the_search_and_an_interrupted_report_has_no_tick() {
     let mut is_found = false;
     let until_found = |progress: Progress| {

@@ -11,10 +11,10 @@ use super::{
 };
 use crate::{
     ids::{Work, has_digit},
-    items::{Fields, fields},
+    items::{Fields, MASKED, fields},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun},
-    template::{Known, MASKED, bare_words, is_null, map_words, read, words},
+    template::{Known, bare_words, is_null, map_words, read, words},
 };
 
 const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing. Put {uuid} or {id} into a field of the records that reaches it";

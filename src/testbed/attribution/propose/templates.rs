@@ -7,11 +7,11 @@ use retrial_plan::CausedOutput;
 use super::hints::is_own_header;
 use crate::{
     ids::{Slots, has_digit},
-    items::Fields,
+    items::{Fields, MASKED},
     serial::{Class, Observed, SerialRun},
     template::{
-        Known, MASKED, MAX_VALUE_BYTES, SERIAL, Template, bare_words, fill, increment, is_null,
-        map_words, number, read, words,
+        Known, MAX_VALUE_BYTES, SERIAL, Template, bare_words, fill, increment, is_null, map_words,
+        number, read, words,
     },
     terms::Match,
 };

@@ -57,6 +57,8 @@ pub struct Program {
     pub topic: Option<String>,
     pub line: Option<String>,
     pub outputs: Vec<(String, Option<Level>)>,
+    /// Those of `--set` that apply to the trials of the discovery too.
+    pub overrides: Vec<String>,
     /// True with `--write`.
     pub is_to_be_saved: bool,
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use retrial_checker::{Trial, TrialEnd};
-use retrial_history::{ClientEvent, Event, PROGRAM_FAILED, ProgramEvent};
+use retrial_history::{ClientEvent, PROGRAM_FAILED, ProgramEvent};
 use retrial_plan::{EventName, ServiceKind, TextTemplate, shortened};
 use retrial_trial::Protocol;
 use retrial_types::SortedSet;
@@ -112,9 +112,17 @@ pub(super) fn how_far(trial: &Trial, since: u64) -> String {
         .events
         .iter()
         .filter(|event| event.at >= since * SECOND && !trial.plan.has_sink_at(&event.node));
-    let is_input = |event: &&Event| matches!(event.kind.program(), Some(ProgramEvent::Input(_)));
+    let polls = own.filter_map(|event| match event.kind.program()? {
+        ProgramEvent::Polled { records } if !records.is_empty() => Some((event, records)),
+        _ => None,
+    });
+    let fetched: SortedSet<_> = polls
+        .clone()
+        .flat_map(|(_, records)| records)
+        .map(|record| (&record.partition, record.offset))
+        .collect();
     let (fetched, sent) = (
-        own.clone().filter(is_input).count(),
+        fetched.len(),
         trial
             .plan
             .producers
@@ -123,7 +131,7 @@ pub(super) fn how_far(trial: &Trial, since: u64) -> String {
             .map(|it| it.records)
             .sum::<u64>(),
     );
-    let Some(first) = own.clone().find(is_input) else {
+    let Some((first, _)) = polls.clone().next() else {
         return format!("It has fetched none of the {sent} records that were sent");
     };
     let requests = activities(trial)

@@ -337,7 +337,7 @@ fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
         &draft.name(),
         "draft.scenario.toml",
         &to_toml(&plan::plan(draft, purpose)),
-        &[],
+        &draft.program.overrides,
     );
     let mut plan = loaded.map(|it| Arc::unwrap_or_clone(it.plan)).map_err(|problems| {
         let first = problems.findings().next().expect("an error has a problem");

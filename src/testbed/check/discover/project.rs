@@ -246,7 +246,6 @@ impl Reader<'_> {
 ///
 /// # Errors
 /// Fails if one cannot be read.
-#[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
 pub(super) fn embed_if_elsewhere(schema: &mut SchemaPlan) -> Result<(), String> {
     const MAX_FILES: usize = 100;
     let main = PathBuf::from(&schema.schema);
@@ -255,8 +254,7 @@ pub(super) fn embed_if_elsewhere(schema: &mut SchemaPlan) -> Result<(), String> 
     schema.schema = main.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let mut open = vec![(schema.schema.clone(), main)];
     while let Some((name, path)) = open.pop().filter(|_| schema.files.len() < MAX_FILES) {
-        let text = std::fs::read_to_string(&path)
-            .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+        let text = read(&path)?;
         let imports = retrial_payloads::imports(kind, &text)
             .into_iter()
             .filter(|import| *import != name && !schema.files.contains_key(import));
