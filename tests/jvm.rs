@@ -50,10 +50,14 @@ impl Project {
     fn build(&self, verb: &str) {
         let source = include_str!("fixtures/programs/Charges.java").replace("charged", verb);
         fs::write(self.directory.path().join("Charges.java"), source).unwrap();
+        self.shell(BUILD);
+    }
+
+    fn shell(&self, script: &str) {
         let mut shell = Command::new("sh");
         assert!(
             shell
-                .args(["-ec", BUILD, "sh"])
+                .args(["-ec", script, "sh"])
                 .arg(java_client())
                 .current_dir(&self.directory)
                 .status()
@@ -96,6 +100,20 @@ fn a_trial_is_the_same_with_a_cold_cache_a_warm_one_and_one_elsewhere() {
     assert!(cold.contains("charged order-2") && project.archives() == 1, "{cold}");
     project.cache = tempfile::tempdir().unwrap();
     assert_eq!([digest(&warm), digest(&project.run())], [digest(&cold); 2]);
+}
+
+#[test]
+#[ignore = "needs Java"]
+fn a_script_that_runs_another_jar_of_the_same_name_and_size_gets_no_archive_of_the_first() {
+    for script in ["cd new", "cp -p new/plain.jar ."] {
+        let start = format!("{script}; exec java -cp plain.jar:BOOT-INF/lib/\\* Charges");
+        let project = Project::new(&format!("['sh', '-c', '{start}']"));
+        project.build("shipped");
+        project.shell("mkdir new && cp -r plain.jar BOOT-INF new");
+        project.build("charged");
+        let report = project.run();
+        assert!(report.contains("shipped order-2"), "{report}");
+    }
 }
 
 #[test]

@@ -34,7 +34,7 @@ pub enum CacheError {
 /// Creates and locks a directory in the user's cache. Other processes block until the returned file is closed.
 pub fn cached_directory(name: &str) -> io::Result<(PathBuf, fs::File)> {
     let of_user = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache"));
-    let given = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    let given = std::env::var_os("XDG_CACHE_HOME").and_then(|path| std::path::absolute(path).ok());
     let cache = given.or(of_user).ok_or_else(|| io::Error::other("HOME is not set"))?;
     let directory = cache.join("retrial").join(name);
     fs::create_dir_all(&directory)?;

@@ -57,14 +57,13 @@ pub(super) fn hash(file: &Path) -> io::Result<u128> {
     Ok(hasher.digest128())
 }
 
-/// Returns the hashes of these jars and of all that their manifests add to the class path; `None` if one cannot be told.
-pub(super) fn hashes(mut open_jars: Vec<PathBuf>) -> Option<Vec<Option<u128>>> {
+/// Returns these jars and all that their manifests add to the class path; `None` if one cannot be told.
+pub(super) fn with_listed(mut open_jars: Vec<PathBuf>) -> Option<Vec<PathBuf>> {
     let (mut seen, mut all) = (BTreeSet::new(), Vec::new());
     while let Some(file) = open_jars.pop() {
         if !seen.insert(file.canonicalize().unwrap_or_else(|_| file.clone())) {
             continue;
         }
-        all.push(hash(&file).ok());
         let listed = open(&file)
             .ok()
             .and_then(|mut jar| manifest(&mut jar).remove("Class-Path"))
@@ -74,6 +73,7 @@ pub(super) fn hashes(mut open_jars: Vec<PathBuf>) -> Option<Vec<Option<u128>>> {
             return None;
         }
         open_jars.extend(listed.split_whitespace().map(|name| file.with_file_name(name)));
+        all.push(file);
     }
     Some(all)
 }
@@ -116,6 +116,7 @@ pub(super) fn unpack(file: &Path, directory: &Path) -> ZipResult<()> {
             libraries.push(format!("lib/{library}"));
         } else if !["", MANIFEST].contains(&own)
             && !OF_LAUNCHER.iter().any(|prefix| name.starts_with(prefix) && own == name)
+            && !is_signature(own)
             && names.insert(own.to_owned())
         {
             application.raw_copy_file_rename(jar.by_index_raw(index)?, own)?;
@@ -137,7 +138,13 @@ pub(super) fn unpack(file: &Path, directory: &Path) -> ZipResult<()> {
     Ok(backdate(&directory.join(APPLICATION))?)
 }
 
-/// Returns a class path with its directories last; `None` if one of them has a file that a jar has too, because the order
+/// True for the signature of a jar, which would not fit its new manifest.
+fn is_signature(name: &str) -> bool {
+    name.starts_with("META-INF/")
+        && [".SF", ".RSA", ".DSA", ".EC"].iter().any(|extension| name.ends_with(extension))
+}
+
+/// Returns a class path with its directories last; `None` if one of them has a resource that a jar has too, because the order
 /// decides which is found. `folder` is the working directory.
 pub(super) fn with_directories_last(class_path: &str, folder: &Path) -> Option<String> {
     let (directories, others): (Vec<_>, Vec<_>) =
@@ -151,17 +158,26 @@ pub(super) fn with_directories_last(class_path: &str, folder: &Path) -> Option<S
             .collect(),
         None => vec![folder.join(entry)],
     });
+    let is_resource = |path: PathBuf| {
+        path.is_file()
+            || fs::read_dir(path)
+                .is_ok_and(|entries| entries.flatten().any(|entry| entry.path().is_file()))
+    };
     let is_shadowed = |name: &str| {
-        directories.iter().any(|directory| folder.join(directory).join(name).is_file())
+        directories.iter().any(|directory| is_resource(folder.join(directory).join(name)))
     };
-    // The others are the same file, or one that no class loader is asked for.
+    // Nearly every jar has the others, so no program can rely on which it gets.
     let matters = |name: &str| {
-        name != MANIFEST
-            && !name.starts_with("LICENSE")
-            && !name.starts_with("NOTICE")
-            && !name.starts_with("README")
+        ![MANIFEST, "META-INF/", "/"].contains(&name)
+            && !["LICENSE", "NOTICE", "README"].iter().any(|it| name.starts_with(it))
     };
-    for jar in jars.filter(|_| !directories.is_empty()).filter_map(|file| open(&file).ok()) {
+    for file in with_listed(jars.filter(|_| !directories.is_empty()).collect())? {
+        let jar = match open(&file) {
+            Ok(jar) => jar,
+            // A manifest may list a directory too.
+            Err(_) if file.is_dir() => return None,
+            Err(_) => continue,
+        };
         if jar.file_names().flatten().any(|name| matters(&name) && is_shadowed(&name)) {
             return None;
         }
@@ -218,16 +234,15 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_a_jar_that_only_a_manifest_lists_changes_the_hashes() {
-        let directory = tempfile::tempdir().unwrap();
-        let [main, library] = ["main.jar", "library.jar"].map(|name| directory.path().join(name));
+    fn a_jar_that_only_a_manifest_lists_is_on_the_class_path() {
+        let folder = tempfile::tempdir().unwrap();
+        let [main, library] = ["main.jar", "library.jar"].map(|name| folder.path().join(name));
         write_jar(&main, &[(MANIFEST, "Class-Path: library.jar main.jar\n")]);
-        let hashes = |code| {
-            write_jar(&library, &[("A.class", code)]);
-            hashes(vec![main.clone()]).unwrap()
-        };
-        assert_eq!(hashes("old"), hashes("old"));
-        assert_ne!(hashes("old"), hashes("new"));
+        write_jar(&library, &[("A.class", "old")]);
+        assert_eq!(with_listed(vec![main.clone()]).unwrap(), [main, library]);
+        assert_eq!(with_directories_last(".:main.jar", folder.path()).unwrap(), "main.jar:.");
+        fs::write(folder.path().join("A.class"), "new").unwrap();
+        assert_eq!(with_directories_last(".:main.jar", folder.path()), None);
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //! because the first serial run never has one, and because it is dumped in a simulation too, at the machine's fixed paths.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     io::Read as _,
     path::{Path, PathBuf},
@@ -27,6 +27,7 @@ use crate::{
 
 /// Options that do not change what a program computes. Its own override them.
 const OPTIONS: [&str; 10] = [
+    // Older versions lack some of these.
     "-XX:+IgnoreUnrecognizedVMOptions",
     "-XX:+UnlockDiagnosticVMOptions",
     // A trial is too short for the optimising compiler, and most methods of a start are not worth compiling.
@@ -50,9 +51,10 @@ const UNPACKED: &str = "/retrial/java/application";
 const ARCHIVED: &str = "/retrial/java/archive";
 const ARCHIVE: &str = "classes.jsa";
 
-/// The files in a machine's `/run` to which a JVM writes its classes and its system properties.
+/// The files in a machine's `/run` to which a JVM writes its classes, its system properties, and where each class is from.
 const CLASS_LIST: &str = "retrial.classlist";
 const LOG: &str = "retrial.vmlog";
+const SOURCES: &str = "retrial-sources.vmlog";
 
 /// The most bytes that are read of a script, and of each of those files.
 const MAX_SCRIPT_BYTES: u64 = 64 << 10;
@@ -61,8 +63,11 @@ const MAX_LIST_BYTES: u64 = 64 << 20;
 /// The limit in virtual time for dumping an archive.
 const DUMP_LIMIT: Duration = Duration::from_secs(600);
 
-/// The layouts of this process, by folder and command. Each costs a look into every jar.
-static LAYOUTS: LazyLock<Lock<BTreeMap<(String, Command), Layout>>> = LazyLock::new(Lock::default);
+/// A folder, a command, and whether set-up commands run before it.
+type LayoutKey = (String, Command, bool);
+
+/// The layouts of this process. Each costs a look into every jar.
+static LAYOUTS: LazyLock<Lock<BTreeMap<LayoutKey, Layout>>> = LazyLock::new(Lock::default);
 
 /// How the JVMs of one trial start; cheap to clone.
 #[derive(Clone, Default)]
@@ -142,9 +147,11 @@ impl Jvms {
             return Ok(Jvms::default());
         }
         for command in java_commands(plan) {
-            let (mut known, key) = (LAYOUTS.lock(), (plan.folder.clone(), command.clone()));
+            let has_setup = !plan.setup.commands.is_empty();
+            let (mut known, key) =
+                (LAYOUTS.lock(), (plan.folder.clone(), command.clone(), has_setup));
             if !known.contains_key(&key) {
-                known.insert(key.clone(), Layout::of(command, Path::new(&plan.folder))?);
+                known.insert(key.clone(), Layout::of(command, Path::new(&plan.folder), has_setup)?);
             }
             known[&key].unpacked.iter().try_for_each(|(_, entry)| mark_as_used(entry))?;
             layouts.insert(command.clone(), known[&key].clone());
@@ -172,6 +179,7 @@ impl Jvms {
                 options.extend([
                     format!("-XX:DumpLoadedClassList=/run/{CLASS_LIST}"),
                     format!("-XX:LogFile=/run/{LOG}"),
+                    format!("-Xlog:class+load:file=/run/{SOURCES}:none:filecount=0"),
                 ]);
                 // The log begins with the system properties, and the list of flags is long enough to flush them.
                 options.extend(
@@ -195,7 +203,7 @@ impl Jvms {
 }
 
 impl Layout {
-    fn of(command: &Command, folder: &Path) -> Result<Layout, CacheError> {
+    fn of(command: &Command, folder: &Path, has_setup: bool) -> Result<Layout, CacheError> {
         let is_option =
             |word: &String| ["-jar", "-cp", "-classpath", "--class-path"].contains(&word.as_str());
         let option = command
@@ -209,7 +217,10 @@ impl Layout {
         let Some((index, value)) = option.and_then(|at| Some((at, command.get(at + 1)?))) else {
             return Ok(Layout::default());
         };
-        if command[index] != "-jar" {
+        if command[index] != "-jar" && has_setup {
+            // Those may add files to the directories of its class path.
+            return Ok(Layout::default());
+        } else if command[index] != "-jar" {
             let argument =
                 jars::with_directories_last(value, folder).map(|class_path| (index, class_path));
             return Ok(Layout { argument, unpacked: None });
@@ -283,11 +294,29 @@ impl Archives {
     }
 }
 
+/// True if a machine has written other content to this jar of the host.
+fn is_replaced(jar: &Path, program: &Program) -> bool {
+    let relative = program.files.source.as_ref().and_then(|source| jar.strip_prefix(source).ok());
+    let own = relative.and_then(|relative| jars::hash(&program.directory.join(relative)).ok());
+    own.is_some() && own != jars::hash(jar).ok()
+}
+
+/// True if a JVM has loaded classes from another jar with the name of one of these, as it does after a script's `cd`.
+fn has_namesake(jars: &[PathBuf], sources: &str, program: &Program) -> bool {
+    let loaded: BTreeSet<_> =
+        sources.lines().filter_map(|line| Some(line.split_once(" source: file:")?.1)).collect();
+    let real: BTreeSet<_> = jars.iter().filter_map(|jar| jar.canonicalize().ok()).collect();
+    loaded.into_iter().map(|path| program.host_path(Path::new(path))).any(|other| {
+        jars.iter().any(|jar| jar.file_name() == other.file_name())
+            && !other.canonicalize().is_ok_and(|other| real.contains(&other))
+    })
+}
+
 /// Returns the entry with the archive for the last JVM that a program has started; `None` if that has left no list.
 fn dump(program: &Program) -> Option<Result<PathBuf, CacheError>> {
-    let [classes, log] = [CLASS_LIST, LOG]
+    let [classes, log, sources] = [CLASS_LIST, LOG, SOURCES]
         .map(|name| read(&program.files.private.join("run").join(name), MAX_LIST_BYTES));
-    let (classes, log) = (classes?, log?);
+    let (classes, log, sources) = (classes?, log?, sources?);
     // The JVM was killed, perhaps within a line.
     let classes = &classes[..=classes.rfind('\n')?];
     let property =
@@ -299,8 +328,13 @@ fn dump(program: &Program) -> Option<Result<PathBuf, CacheError>> {
         class_path.take_while(|entry| program.host_path(Path::new(entry)).is_file()).collect();
     // A JVM compares only the sizes and the times of the jars, and on a machine all have the same time. So the key has to
     // cover their content, or an edited program would run its old classes.
-    let hashes =
-        jars::hashes(class_path.iter().map(|entry| program.host_path(Path::new(entry))).collect())?;
+    let jars = jars::with_listed(
+        class_path.iter().map(|entry| program.host_path(Path::new(entry))).collect(),
+    )?;
+    if jars.iter().any(|jar| is_replaced(jar, program)) || has_namesake(&jars, &sources, program) {
+        return None;
+    }
+    let hashes: Vec<_> = jars.iter().map(|jar| jars::hash(jar).ok()).collect();
     let key =
         (classes, &class_path, hashes, version_of(&program.host_path(&home.join("lib/modules"))));
     Some(cached("java-archives", key, |entry| {
