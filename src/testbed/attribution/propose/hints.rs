@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use retrial_history::{Field, Medium, Output};
 use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
 
-use crate::{ids::has_digit, items::payload, judge::lower_words, serial::SerialRun};
+use crate::{items::payload, judge::lower_words, ledger::last_name, serial::SerialRun};
 
 pub(super) const LOOKUP: &str = "a lookup";
 pub(super) const LOG: &str = "a log";
@@ -39,17 +39,27 @@ pub(super) fn of_destination(runs: &[SerialRun; 2], name: &str) -> Option<&'stat
     last.map(|write| hint(&write.output)).reduce(|one, other| one.and(other))?
 }
 
+/// True for a field that may be computed from a secret, which differs between machines and must not be saved.
+pub(super) fn is_signature(field: &str) -> bool {
+    const MARKS: [&str; 8] =
+        ["auth", "authorization", "bearer", "hmac", "jwt", "sig", "signature", "token"];
+    let name = last_name(field);
+    MARKS.iter().any(|mark| name.ends_with(mark)) || name.contains("signature")
+}
+
 /// True for a header that the program seems to set itself, and that is no credential. Those of its client library change with
 /// the version that is installed.
 pub(super) fn is_own_header(field: &str, value: &str, depends_on_record: bool) -> bool {
-    const CREDENTIALS: [&str; 7] =
-        ["auth", "cookie", "key", "password", "secret", "signature", "token"];
+    const CREDENTIALS: [&str; 9] =
+        ["auth", "cookie", "cred", "key", "pass", "pwd", "secret", "session", "token"];
     let Some(name) = field.strip_prefix(Field::HEADERS).map(str::to_lowercase) else {
         return false;
     };
-    let is_credential =
-        CREDENTIALS.iter().any(|mark| name.contains(mark)) && !name.contains("idempot");
-    !is_credential && (depends_on_record || (name.starts_with(".x-") && !has_digit(value)))
+    let is_plain = (value.len() <= 16 && value.chars().all(char::is_alphabetic))
+        || value.parse::<u8>().is_ok();
+    let is_constant =
+        name.starts_with(".x-") && is_plain && !CREDENTIALS.iter().any(|mark| name.contains(mark));
+    !is_signature(field) && (depends_on_record || is_constant)
 }
 
 /// True for a request for an access token (RFC 6749, section 3.2).

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_plan::CausedOutput;
 
-use super::hints::is_own_header;
+use super::hints::{is_own_header, is_signature};
 use crate::{
     ids::{Slots, has_digit},
     items::{Fields, MASKED},
@@ -105,7 +105,7 @@ pub(super) fn first(cause: &CausedOutput, matches: &[Match]) -> Template {
         return Template::new();
     };
     let listed = fields.iter().filter(|(name, value)| match cause.content.get(*name) {
-        Some(pattern) => pattern.contains(SERIAL),
+        Some(pattern) => pattern.contains(SERIAL) && !is_signature(name),
         None => is_own_header(
             name,
             value,

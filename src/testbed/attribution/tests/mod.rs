@@ -351,7 +351,7 @@ fn an_edit_of_a_computed_value_or_of_a_header_is_a_difference() {
             )
         }
     };
-    const HEADERS: &str = "!idempotency-key=# !x-tenant=acme !x-api-key=hunter !accept=gzip";
+    const HEADERS: &str = "!idempotency-key=# !x-tenant=acme !x-api-key=hunter !x-passwd=hunter !x-hmac=#x !accept=gzip";
     let contract = proposal(&plan(""), program(7, "long", HEADERS)).contract;
     let listed = ["headers.idempotency-key", "headers.x-tenant", "price", "text"];
     assert_eq!(Vec::from_iter(contract.causes[0].first.keys()), listed);
