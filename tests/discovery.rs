@@ -135,6 +135,17 @@ fn a_contract_from_brief_serial_runs_raises_no_alarm_about_a_later_record() {
 
 #[test]
 #[ignore = "needs Python"]
+fn an_output_that_only_a_later_record_has_is_not_left_unjudged() {
+    let review = r#"b"order-45" in record.value() and not urllib.request.urlopen("http://payments/reviews", record.value())"#;
+    let program =
+        CHARGER.replace("TOPICS", "1").replace("BODY", &format!("({review}) or record.value()"));
+    let arguments = ["--value", r#"{"id": "order-{i}"}"#, "--only=reset", "--pairs=0"];
+    let report = Project::new(&[("main.py", &program)]).check(1, &arguments);
+    assert_has(&report, &["The check begins again", "gaps in POST payments/reviews"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn plain_avro_is_tried_for_a_topic_that_causes_nothing_with_a_schema_from_elsewhere() {
     // A plain value begins with the length of its text, and a framed one with 0.
     let body = r#"record.value().lstrip(b"\0")[1:] if record.topic() == "refunds" or record.value()[0] else None"#;

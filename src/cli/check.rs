@@ -128,7 +128,7 @@ fn shard(scenario: &str, seed: u64, options: &Options) -> Option<Shard> {
         Options { shard: retrial_hunt::Shard { index: 0, count }, threads: 1, ..options.clone() };
     let hash =
         xxh3_64(format!("{} {seed} {shared:?} {scenario}", env!("CARGO_PKG_VERSION")).as_bytes());
-    (count > 1).then(|| Shard { index, count, check: format!("{hash:016x}") })
+    (count > 1).then(|| Shard { index, count, check: format!("{hash:016x}"), reference: None })
 }
 
 /// Merges the reports of shards.
@@ -207,8 +207,7 @@ fn results(args: &Check, scenario: &str, has_passed: bool) -> anyhow::Result<Opt
         shard.unwrap_or_default()
     );
     Results::remove(&name, args.file.as_slice());
-    // The report of a shard is needed to merge them.
-    (!has_passed || args.shard.count > 1).then(|| Results::named(&name)).transpose()
+    (!has_passed).then(|| Results::named(&name)).transpose()
 }
 
 /// Returns the plan to check, its known findings, and its text without the values of variables.
@@ -402,8 +401,9 @@ impl Session<'_> {
         let mut shown = BTreeSet::new();
         let on_results = |outcome: Outcome, streams: &Streams| {
             let (mut report, mut text) = (self.report(&outcome, true), String::new());
-            if outcome.findings.is_empty() && !std::mem::take(&mut shown).is_empty() {
-                text += "    Those findings rest on a contract that longer serial runs do not confirm. The check begins again.\n";
+            if outcome.reference.is_none() {
+                shown.clear();
+                text += "    Longer serial runs show more than the first ones, so the results so far are void. The check begins again.\n";
             }
             let is_new = |index: &usize| {
                 shown.insert((
@@ -429,8 +429,9 @@ impl Session<'_> {
     }
 
     fn report(&self, outcome: &Outcome, is_interrupted: bool) -> CheckReport {
-        let mut report =
-            CheckReport { shard: self.shard.clone(), ..outcome.report(is_interrupted) };
+        let shard =
+            self.shard.clone().map(|shard| Shard { reference: outcome.reference.clone(), ..shard });
+        let mut report = CheckReport { shard, ..outcome.report(is_interrupted) };
         for question in report.questions.iter_mut().filter(|_| self.args.file.is_none()) {
             let line = format!("contract.{}.{}", toml_key(&question.of), question.answer);
             question.flag = Some(format!("--set {}", quoted(&line)));

@@ -59,6 +59,8 @@ pub struct Shard {
     pub count: u64,
     /// A hash of the scenario, the flags and the version of Retrial, which all shards of one check share.
     pub check: String,
+    /// The digest of its trial without faults, which depends on the programs too; `None` if it was stopped before that.
+    pub reference: Option<String>,
 }
 
 /// How a check ended.

@@ -11,7 +11,7 @@ use retrial_trial::{ActKind, run_observed};
 use retrial_types::SortedSet;
 
 use crate::claims::{Judge, Judgement, Symptom};
-use crate::outputs::{Remarks, remarks};
+use crate::outputs::{Remarks, is_surprising, remarks};
 use crate::points::{Point, activities, points, successions};
 use crate::rounds::{END, Round, fault_id, plan_of, round_id};
 use crate::space::{Fault, Load};
@@ -48,6 +48,8 @@ pub(crate) struct Tried {
     pub bug: Option<Find>,
     pub notices: Notices,
     pub remarks: Remarks,
+    /// True if a program has written something that its contract does not provide for.
+    pub is_surprising: bool,
     /// The kinds of action after its first fault.
     pub points: Vec<Point>,
     pub successions: SortedSet<[ActKind; 2]>,
@@ -180,6 +182,7 @@ impl Attempt {
                 bug: (is_bug && is_last).then(|| Find::of_end(trial)).flatten(),
                 notices: if is_last { Notices::of(trial) } else { Notices::default() },
                 remarks: if is_last { remarks(trial) } else { Remarks::new() },
+                is_surprising: is_last && is_surprising(trial),
                 points: points(own),
                 successions: successions(own),
                 exited: if is_last { exited(trial) } else { Vec::new() },

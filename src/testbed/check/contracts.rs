@@ -60,12 +60,8 @@ pub(crate) fn in_rounds(
     Ok(stage)
 }
 
-/// True if full serial runs propose the contracts that a stage has from brief ones, or if it has no such contracts.
+/// True if full serial runs give the contracts that a stage has from brief ones.
 pub(crate) fn is_confirmed(stage: &Stage, options: &Options) -> bool {
-    let is_saved = |name: &str| stage.plan.contract.get(name).is_some_and(ContractPlan::is_saved);
-    if capacity(&stage.plan) <= RECORDS || stage.setup.contracts.keys().all(|name| is_saved(name)) {
-        return true;
-    }
     paced(&stage.plan, Serial::Full).is_ok_and(|plan| {
         let full = Stage::new(&plan, options);
         let contracts = |stage: &Stage| {

@@ -4,7 +4,7 @@
 
 use retrial_harness::report::{
     Cell, CheckReport, Claim, Conclusion, Coverage, Delivery, Finding, Matrix, Output, Row,
-    Severity, Shard, Status, Symptom,
+    Severity, Shard, Status, Symptom, VERSION,
 };
 use retrial_report::count;
 
@@ -19,7 +19,7 @@ use crate::{
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum MergeError {
-    #[error("{0} is not the report of a shard")]
+    #[error("{0} is not the report of a shard, from this version of Retrial")]
     NoShard(String),
     #[error(
         "{0} and {1} are of different checks. All shards need the same scenario, programs, flags and version of Retrial"
@@ -46,7 +46,7 @@ pub fn merge(mut reports: Vec<(String, CheckReport)>) -> Result<CheckReport, Mer
         .collect();
     merged.outputs =
         by_key(all.iter().flat_map(|report| &report.outputs), |output| (&output.of, &output.name))
-            .map(|same| output(&same))
+            .map(|same| output(&same, all.len()))
             .collect();
     merged.findings = findings(&all, &merged.claims);
     merged.matrix = matrix(&all, &merged.findings);
@@ -89,20 +89,18 @@ pub fn merge(mut reports: Vec<(String, CheckReport)>) -> Result<CheckReport, Mer
 /// `reports` are in the order of their shards.
 fn require_whole(reports: &[(String, CheckReport)]) -> Result<(), MergeError> {
     let shards = reports.iter().map(|(file, report)| {
-        report.shard.as_ref().ok_or_else(|| MergeError::NoShard(file.clone()))
+        report
+            .shard
+            .as_ref()
+            .filter(|_| is_plausible(report))
+            .ok_or_else(|| MergeError::NoShard(file.clone()))
     });
     let shards: Vec<&Shard> = shards.collect::<Result<_, _>>()?;
-    // The programs decide how many faults there are, unless a shard was stopped before it knew.
-    let planned = || {
-        reports
-            .iter()
-            .map(|(_, report)| report.coverage.faults.planned)
-            .filter(|planned| *planned > 0)
-    };
-    for ((file, report), (at, shard)) in reports.iter().zip(shards.iter().enumerate()).skip(1) {
-        let (before, own) = (reports[at - 1].0.clone(), report.coverage.faults.planned);
+    let reference = shards.iter().find_map(|shard| shard.reference.as_ref());
+    for ((file, _), (at, shard)) in reports.iter().zip(shards.iter().enumerate()).skip(1) {
+        let before = reports[at - 1].0.clone();
         if (shard.count, &shard.check) != (shards[0].count, &shards[0].check)
-            || (own > 0 && planned().next() != Some(own))
+            || shard.reference.as_ref().is_some_and(|own| Some(own) != reference)
         {
             return Err(MergeError::Different(before, file.clone()));
         } else if shard.index == shards[at - 1].index {
@@ -113,6 +111,23 @@ fn require_whole(reports: &[(String, CheckReport)]) -> Result<(), MergeError> {
     let missing = (0..count)
         .find(|index| shards.get(*index as usize).is_none_or(|shard| shard.index != *index));
     missing.map_or(Ok(()), |index| Err(MergeError::Missing { index, count }))
+}
+
+/// True if a report has this format, and numbers that can be added.
+fn is_plausible(report: &CheckReport) -> bool {
+    let Coverage { faults, pairs, random, .. } = report.coverage;
+    let numbers = report
+        .claims
+        .iter()
+        .map(|claim| claim.held)
+        .chain(report.findings.iter().map(|finding| finding.rounds));
+    let mut numbers = numbers.chain(report.matrix.rows.iter().map(|row| row.tried)).chain([
+        faults.tried,
+        pairs.planned,
+        pairs.tried,
+        random,
+    ]);
+    report.version == VERSION && numbers.all(|number| u32::try_from(number).is_ok())
 }
 
 /// Groups the items with equal keys, in the order of the first of each.
@@ -140,7 +155,7 @@ fn claim(same: &[&Claim]) -> Claim {
     Claim { severity, held: same.iter().map(|claim| claim.held).sum(), ..Claim::clone(worst) }
 }
 
-fn output(same: &[&Output]) -> Output {
+fn output(same: &[&Output], shards: usize) -> Output {
     use Delivery::*;
     let has = |verdict| same.iter().any(|output| output.verdict == verdict);
     // Without that note, a shard has seen a duplicate, or could not rule one out.
@@ -150,7 +165,11 @@ fn output(same: &[&Output]) -> Output {
     let worst = [LostAndDuplicated, Lost, Diverted, NotJudged, Unknown]
         .into_iter()
         .find(|verdict| has(*verdict));
+    let worst = worst
+        .map(|verdict| if verdict == Lost && may_repeat { LostAndDuplicated } else { verdict });
     let verdict = worst.unwrap_or(match () {
+        // A shard that lacks it was stopped before its first round.
+        () if same.len() < shards && !has(BestEffort) => Unknown,
         () if may_repeat => AtLeastOnce,
         () if has(ExactlyOnce) => ExactlyOnce,
         () => same[0].verdict,

@@ -19,6 +19,7 @@ use crate::questions::Questions;
 use crate::reference::Reference;
 use crate::rounds::{Round, plan_of};
 use crate::space::{Fault, add_condition};
+use crate::stage::Stage;
 use crate::topology::Flows;
 
 /// The results of the rounds that have the same faults.
@@ -96,6 +97,12 @@ pub struct Outcome {
     pub(crate) is_cut_short: bool,
     /// True if these are the results so far, and further rounds are planned.
     pub(crate) is_unfinished: bool,
+    /// Set if a trial has outputs that brief serial runs lack, until full ones have confirmed the contracts.
+    pub(crate) unconfirmed: Option<Arc<Stage>>,
+    /// The number of single faults that the options select.
+    pub(crate) selected: usize,
+    /// The digest of the trial without faults, once it has run.
+    pub reference: Option<String>,
     pub(crate) flows: Flows,
     pub(crate) name: String,
     pub(crate) seed: u64,
@@ -177,6 +184,9 @@ impl Outcome {
             results: SortedMap::new(),
             is_cut_short: true,
             is_unfinished: true,
+            unconfirmed: None,
+            selected: 0,
+            reference: None,
             flows: Flows::default(),
             name: name.to_owned(),
             seed,
@@ -227,6 +237,7 @@ impl Outcome {
             tallies: tallies.collect(),
             coverage,
             flows: reference.flows.clone(),
+            reference: Some(reference.digest.clone()),
             contracts: contracts.map(|(name, it)| (name.to_string(), Arc::clone(it))).collect(),
             remarks: silent
                 .map(|it| (it, Remark::BestEffort("it never responded".into())))
@@ -239,6 +250,9 @@ impl Outcome {
     /// Adds a round. Those without faults must come first, and all single faults before the pairs.
     pub(crate) fn add(&mut self, tried: &Tried) {
         self.add_results(tried);
+        if tried.is_surprising && tried.attempt.stage.has_brief_serial_runs() {
+            self.unconfirmed.get_or_insert_with(|| Arc::clone(&tried.attempt.stage));
+        }
         for (group, fault) in
             tried.exited.iter().filter_map(|it| Some((it, tried.round().fault()?)))
         {
@@ -382,13 +396,14 @@ impl Outcome {
     }
 
     /// True if these results decide the check although its time is up: it has run all planned rounds, it has failed, or it has
-    /// held under at least this percentage of the single faults.
+    /// held under at least this percentage of the selected faults.
     pub fn is_decided(&self, min_coverage: Option<u8>) -> bool {
-        let share = self.coverage.singles();
-        let is_enough = |percent: u8| 100 * share.tried >= usize::from(percent) * share.planned;
-        !self.is_unfinished
-            || self.findings.iter().any(|finding| self.is_required(finding))
-            || (self.status() == Status::Holds && min_coverage.is_some_and(is_enough))
+        let is_enough = |percent: u8| {
+            100 * self.coverage.singles().tried >= usize::from(percent) * self.selected
+        };
+        let is_covered = self.status() == Status::Holds && min_coverage.is_some_and(is_enough);
+        self.findings.iter().any(|finding| self.is_required(finding))
+            || (self.unconfirmed.is_none() && (!self.is_unfinished || is_covered))
     }
 
     /// Returns the worst result among the required claims. Only [`Status::Holds`] passes.

@@ -78,6 +78,26 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
     all
 }
 
+/// True if a trial has an output that no contract provides for. A fault may have caused that, or else a rare record.
+pub(crate) fn is_surprising(trial: &Trial) -> bool {
+    let contracts = || trial.history.setup.contracts.values();
+    trial.history.events.iter().any(|event| match event.kind.program() {
+        Some(ProgramEvent::Output(output)) => {
+            let name = &*output.destination;
+            let is_known = contracts().any(|setup| {
+                setup.select(Some(name)).next().is_some()
+                    || setup.contract.waiver(name).is_some()
+                    || longest_match(&setup.contract.permit, name).is_some()
+            });
+            !is_known
+                && !matches!(output.medium, Medium::Printed | Medium::View)
+                && !trial.plan.has_sink_at(&output.by)
+        }
+        Some(ProgramEvent::Deviated { .. } | ProgramEvent::Asked(_)) => true,
+        _ => false,
+    })
+}
+
 /// True unless an output looks like a lookup, a log or telemetry. This guides the search, and decides no verdict.
 pub(crate) fn looks_like_work(output: &Output) -> bool {
     output.medium == Medium::Expiring || (output.medium != Medium::View && hint(output).is_none())

@@ -26,6 +26,7 @@ pub(crate) struct Reference {
     pub tried: Vec<Tried>,
     pub points: Vec<Point>,
     pub flows: Flows,
+    pub digest: String,
     /// The peers that never responded, and are best effort.
     pub silent: Vec<String>,
     /// Why the input is sent as the scenario says, with one round in each trial.
@@ -97,7 +98,15 @@ impl Reference {
             }
         }
         let flows = Flows::of(&trial, &points);
-        Ok(Reference { stage: attempt.stage, tried, points, flows, silent, unpaced: None })
+        Ok(Reference {
+            stage: attempt.stage,
+            tried,
+            points,
+            flows,
+            digest: trial.digest(),
+            silent,
+            unpaced: None,
+        })
     }
 }
 

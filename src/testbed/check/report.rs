@@ -137,6 +137,9 @@ impl Outcome {
             (Conclusion::Interrupted, None) => format!("after {tried}"),
             (Conclusion::Interrupted, Some(title)) => format!("after {tried}: {title}"),
             (_, Some(title)) => title,
+            (Conclusion::Pass, _) if self.is_unfinished => {
+                format!("no new finding under {tried}, when the budget was spent")
+            }
             (Conclusion::Pass, _) if accepted > 0 => format!("no new finding under {tried}"),
             (Conclusion::Pass, _) => format!("all required claims held under {tried}"),
             _ if self.questions.is_open() => {

@@ -51,14 +51,24 @@ pub fn check(
     options: &Options,
     mut progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, CheckError> {
-    let outcome = search(plan, options, Serial::Brief, &mut progress)?;
-    // A program may treat one of many records differently, or write a rare random value. Brief serial runs then propose too
-    // strict a contract, and its false alarm needs many records, or does not occur on every seed.
-    let mut failures = outcome.findings.iter().filter(|finding| outcome.is_required(finding));
-    let Some(doubtful) = failures.find(|finding| !finding.is_certain()) else { return Ok(outcome) };
-    if progress(Progress::Doing("making longer serial runs, to confirm the contract")).is_break()
-        || is_confirmed(&doubtful.attempt.stage, options)
-    {
+    let mut outcome = search(plan, options, Serial::Brief, &mut progress)?;
+    // A program may treat one of many records differently, or write a rare random value, and brief serial runs miss that. A
+    // trial then has an output that the contract lacks, or a finding that needs many records or some seeds.
+    let mut failures =
+        outcome.findings.iter().filter(|finding| outcome.is_required(finding)).peekable();
+    let doubted = match failures.peek() {
+        Some(_) => {
+            failures.find(|finding| !finding.is_certain()).map(|finding| &finding.attempt.stage)
+        }
+        None => outcome.unconfirmed.as_ref(),
+    };
+    let Some(stage) = doubted.filter(|stage| stage.has_brief_serial_runs()) else {
+        return Ok(outcome);
+    };
+    if progress(Progress::Doing("making longer serial runs, to confirm the contract")).is_break() {
+        return Ok(outcome);
+    } else if is_confirmed(stage, options) {
+        outcome.unconfirmed = None;
         return Ok(outcome);
     }
     let _ = progress(Progress::Results(&Outcome::unstarted(&plan.name, plan.run.seed, options)));
@@ -94,6 +104,7 @@ fn search(
             },
         });
     }
+    outcome.selected = own.len();
     let mut search = Search {
         stage,
         options,

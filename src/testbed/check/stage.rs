@@ -175,6 +175,11 @@ impl Stage {
             && samples.all(|it| it.iter().any(|owed| !owed.is_empty()))
     }
 
+    /// True if its trials may send more records than its serial runs have.
+    pub fn has_brief_serial_runs(&self) -> bool {
+        self.plan.run.paced && capacity(&self.plan) > RECORDS && !self.setup.contracts.is_empty()
+    }
+
     /// True if its contracts judge all further records as exactly as those of the serial runs.
     pub fn is_general(&self) -> bool {
         self.sources().all(|source| self.judges_extras(source))
