@@ -44,7 +44,10 @@ pub(crate) fn effects_in_key_order<'a>(
         let entries = copies.iter().map(|copy| copy.entry);
         let mut events: Vec<(usize, EventId)> = entries
             .flat_map(|entry| if has_effects { &entry.effects } else { &entry.processed })
-            .filter(|event| !has_effects || !model.is_alternative(group, **event))
+            .filter(|event| {
+                !has_effects
+                    || !(model.is_alternative(group, **event) || model.is_substitute(**event))
+            })
             .map(|event| (model.kind_of_effect(*event), *event))
             .collect();
         events.retain(|(kind, _)| model.is_at(group, *kind, output));

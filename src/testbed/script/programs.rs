@@ -44,8 +44,9 @@ impl Script {
                 }
             }
             "prints" => self.event(node, ProgramEvent::Printed { line: words.join(" ").into() }),
-            // `calls-for 3 k`: the effect of this record is a call with that idempotency key.
-            "calls-for" => {
+            // `calls-for 3 k`: the effect of this record is a call with that idempotency key. With
+            // `substitutes`, that call takes the place of another.
+            "calls-for" | "substitutes" => {
                 let call = Output {
                     destination: "POST payments/charges".into(),
                     medium: Medium::Store,
@@ -57,6 +58,11 @@ impl Script {
                 };
                 self.event("payments", ProgramEvent::Output(call.into()));
                 let of = self.all_of(&words[..1]).remove(0);
+                if verb == "substitutes" {
+                    let diverted =
+                        ProgramEvent::Diverted { of: of.clone(), to: "POST spare/charges".into() };
+                    self.caused(node, self.find(|it| it.output().is_some()), diverted);
+                }
                 let observed = ProgramEvent::Observed { effect: 0, of, output: None };
                 self.caused(node, self.find(|it| it.output().is_some()), observed);
             }

@@ -122,6 +122,20 @@ const EFFECTS: &str = "
     * processes 1 3 0 2 => processes 3 1 0 2
     = parallel-workers billing effects-in-key-order 0@1
     * processes 1 3 0 2 => processes 0..3 0..3
+    = holds billing effects-in-key-order
+
+    # a record that a second provider has had reaches the first one late
+    is-a-program
+    has-keys
+    shop acks 0..2
+    billing/1 polls 0..2
+    billing/1 substitutes 0 a
+    billing/1 calls-for 1 b
+    billing/1 calls-for 2 c
+    billing/1 calls-for 0 a
+    log 0..2
+    = violated billing effects-in-key-order
+    * substitutes => calls-for
     = holds billing effects-in-key-order";
 
 const UNKNOWN: &str = "

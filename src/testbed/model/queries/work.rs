@@ -74,6 +74,20 @@ impl<'a> Model<'a> {
         effects.get(self.kind_of_effect(effect)).is_some_and(|it| it.is_alternative)
     }
 
+    /// True if the effect is an output that has taken the place of another, as a call to a second provider does.
+    pub fn is_substitute(&self, effect: EventId) -> bool {
+        let observed = self.history.event(effect);
+        let (Some(ProgramEvent::Observed { of, .. }), Some(write)) =
+            (observed.kind.program(), observed.cause)
+        else {
+            return false;
+        };
+        self.events_on(&observed.node, write..effect).any(|event| {
+            event.cause == Some(write)
+                && matches!(event.kind.program(), Some(ProgramEvent::Diverted { of: diverted, .. }) if diverted.record == of.record)
+        })
+    }
+
     /// Returns the contract of a group or a caller that has serial runs.
     pub fn contract(&self, of: &str) -> Option<&'a ContractSetup> {
         self.history.setup.contracts.get(of).map(|it| &**it)
