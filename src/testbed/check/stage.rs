@@ -183,9 +183,11 @@ impl Stage {
     /// True if its contracts judge all further records as exactly as those of the serial runs.
     pub fn is_general(&self) -> bool {
         self.sources().all(|source| self.judges_extras(source))
-            && self.setup.contracts.values().all(|contract| {
-                contract.is_general && contract.problem.is_none() && !contract.has_unjudged()
-            })
+            && self
+                .setup
+                .contracts
+                .values()
+                .all(|contract| contract.is_general && contract.problem.is_none())
     }
 
     /// Fails if a program is wrong even in a serial run.

@@ -59,6 +59,9 @@ type Pairs<'o> = Vec<(&'o Observed<'o>, Option<&'o Observed<'o>>, bool)>;
 impl Runs<'_> {
     /// `mask` has the fields that the scenario masks.
     pub fn propose(&self, mask: Vec<String>) -> Result<Proposed, Obstacle> {
+        if self.runs.iter().all(|run| is_heartbeat(run, self.name)) {
+            return Ok(Proposed { has_background: true, mask, ..Proposed::default() });
+        }
         let by_final_value = self.runs.iter().all(|run| has_shared_entry(run, self.name));
         let all = self.runs.each_ref().map(|run| run.observe(self.name, by_final_value, &mask));
         let mut proposed = Proposed { by_final_value, mask, ..Proposed::default() };
@@ -469,6 +472,24 @@ fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
         };
         writes[0].output.record.is_some() || writes[1..].iter().any(is_by_other)
     })
+}
+
+/// True if each entry is set to one value without an id, both before the last input and long after it, as in a service
+/// registry. No input has changed that value, and a timer restores it without any.
+fn is_heartbeat(run: &SerialRun, name: &str) -> bool {
+    let [_, last, end] = run.times;
+    let value = |write: &Write| fields(write.output.content.fields.iter());
+    let entries = run.ledger.entries(name);
+    !entries.is_empty()
+        && entries.iter().all(|writes| {
+            let is_same = |write: &&Write| {
+                matches!(write.output.change, Change::Set(_)) && value(write) == value(writes[0])
+            };
+            writes.iter().all(is_same)
+                && run.ledger.named_in(&writes[0].output.content).is_empty()
+                && writes[0].at < last
+                && writes[writes.len() - 1].at > last + (end - last) / 3
+        })
 }
 
 /// True if a timer causes the writes without an id, and no record: they go on without input, at about the same rate, and what
