@@ -9,7 +9,10 @@ use retrial_types::TopicName;
 
 use crate::worlds::in_the_real_world;
 
-/// Appends each order to the files that `outputs.txt` names. With `early` among them, it commits first.
+/// The test that is the program.
+const PROGRAM: &str = "contract::a_saved_contract";
+
+/// Prints each order, and appends it to the files that `outputs.txt` names. With `early` among them, it commits first.
 fn billing() {
     let settings = fs::read_to_string("outputs.txt").unwrap();
     let (early, files): (Vec<_>, Vec<_>) = settings.split(' ').partition(|word| *word == "early");
@@ -31,6 +34,10 @@ fn billing() {
         consumer.subscribe([TopicName::from("orders")], None).await.unwrap();
         loop {
             let polled = consumer.poll(Duration::from_secs(5)).await.unwrap();
+            for (_, order) in polled.iter() {
+                let line = [b"\ncharged ", order.value.as_deref().unwrap(), b"\n"].concat();
+                std::io::stdout().write_all(&line).unwrap();
+            }
             if !polled.is_empty() && !early.is_empty() {
                 consumer.commit_sync(None).await.unwrap();
             }
@@ -73,7 +80,7 @@ fn a_saved_contract_fails_a_bug_passes_its_fix_and_notices_an_edit() {
     let saved = || fs::read_to_string(directory.path().join("billing.toml")).unwrap();
     let program = env::current_exe().unwrap();
     let sample = r#"--value={"id": "ORD-10482", "amount": 25}"#;
-    let write = [sample, "--write=billing.toml", "--", program.to_str().unwrap(), "contract::"];
+    let write = [sample, "--write=billing.toml", "--", program.to_str().unwrap(), PROGRAM];
     check("early invoices.jsonl receipts.jsonl", &write, 0);
     let first = saved();
     assert!(first.contains(r#""{value.id}""#), "{first}");
@@ -92,4 +99,29 @@ fn a_saved_contract_fails_a_bug_passes_its_fix_and_notices_an_edit() {
         "{diff}"
     );
     check("invoices.jsonl", &["billing.toml"], 0);
+}
+
+#[test]
+fn a_hand_written_effect_hides_the_loss_of_no_other_output() {
+    let directory = tempfile::tempdir().unwrap();
+    let scenario = format!(
+        r#"scenario = 1
+title = "An effect that comes before the commit"
+topics.orders = {{}}
+producers.shop = {{ topic = "orders", records = 20, value = "order-{{i}}" }}
+[groups.billing]
+topics = ["orders"]
+program = [{:?}, "{PROGRAM}"]
+env.IS_BILLING = "${{env:IS_BILLING}}"
+effect = {{ line = "charged {{record}}" }}
+"#,
+        env::current_exe().unwrap()
+    );
+    fs::write(directory.path().join("billing.toml"), scenario).unwrap();
+    let check = |flags: &[&str], code| {
+        check(directory.path(), "early invoices.jsonl", &[&["billing.toml"], flags].concat(), code)
+    };
+    let report = check(&[], 1);
+    assert!(report.contains("file invoices.jsonl: lost"), "{report}");
+    check(&[r#"--set=contract.billing.waive."*"="only the charge matters""#], 0);
 }

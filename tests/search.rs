@@ -38,6 +38,19 @@ fn a_record_may_be_dropped_after_a_permanent_rejection_but_not_after_throttling(
 
 #[test]
 #[ignore = "needs Go"]
+fn a_rejected_call_is_excused_once_if_it_is_a_hand_written_effect_too() {
+    let (case, env) = (Case::new("rejected-effect"), "--env CASE=client-errors");
+    case.retrial(&format!("check {env} --write s.toml -- ./service"), &[0]);
+    let file = case.directory.join("s.toml");
+    let effect = "[groups.worker]\neffect = { call = 'POST http://api/charges' }\n";
+    let text = std::fs::read_to_string(&file).unwrap().replace("[groups.worker]\n", effect);
+    std::fs::write(file, text).unwrap();
+    let report = case.retrial(&format!("check s.toml {env} --only reject --pairs 0"), &[0]);
+    assert!(report.contains("For each record it calls"), "{report}");
+}
+
+#[test]
+#[ignore = "needs Go"]
 fn a_swallowed_delivery_error_is_a_loss() {
     twins("delivery-error", "--only reject-records", LOSES);
 }

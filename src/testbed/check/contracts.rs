@@ -24,8 +24,8 @@ pub fn propose(plan: &Plan, options: &Options) -> Result<Plan, CheckError> {
     };
     stage.require_no_breach()?;
     for (name, setup) in &stage.setup.contracts {
-        if let Some(reason) = setup.problem.clone() {
-            return Err(CheckError::Unjudged { of: name.to_string(), reason });
+        if let Some(reason) = &setup.problem {
+            return Err(CheckError::unjudged(&plan, name, reason));
         }
         let contract = ContractPlan { fixed_input, ..setup.contract.clone() };
         plan.contract.insert(name.to_string(), contract);
@@ -71,10 +71,20 @@ pub(crate) fn is_confirmed(stage: &Stage, options: &Options) -> bool {
     })
 }
 
-/// Adds the levels of the command line to the contracts. Each goes to those that have such an output or, if none has, to all
-/// of them, which then report it.
+/// Gives each program a contract, since hand-written effects are only entries of one. Then adds the levels of the command line.
+/// Each goes to the contracts that have such an output or, if none has, to all of them, which then report it.
 pub(crate) fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, CheckError> {
     let mut changed = plan.clone();
+    let groups =
+        plan.groups.iter().filter(|(_, group)| group.is_program() && !group.effect.is_empty());
+    let callers = plan
+        .callers
+        .iter()
+        .filter(|(_, caller)| caller.response_id.is_none() && !caller.effect.is_empty());
+    for name in groups.map(|(name, _)| name).chain(callers.map(|(name, _)| name)) {
+        changed.contract.entry(name.clone()).or_default();
+    }
+    let plan = &changed.clone();
     let all = plan.groups.keys().chain(plan.callers.keys());
     let names: Vec<_> = all.filter(|name| plan.has_contract(name)).collect();
     for (pattern, level) in &options.outputs {

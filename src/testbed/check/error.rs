@@ -2,7 +2,8 @@
 
 use retrial_history::Breach;
 use retrial_hunt::{Find, Shard};
-use retrial_plan::Level;
+use retrial_plan::{Level, Plan};
+use retrial_scenario::toml_key;
 
 /// The programs cannot be judged even without faults, or the options leave nothing to try. The message has the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -32,4 +33,20 @@ pub enum CheckError {
     NoTarget,
     #[error("shard {shard} has none of the {faults} faults: use fewer shards")]
     EmptyShard { shard: Shard, faults: usize },
+}
+
+impl CheckError {
+    /// Returns the error for a group or a caller whose verdict is unknown for this reason.
+    pub(crate) fn unjudged(plan: &Plan, of: &str, reason: &str) -> Self {
+        let effects = plan.groups.get(of).map(|group| &group.effect);
+        let effects = effects.or(plan.callers.get(of).map(|caller| &caller.effect));
+        let mut reason = reason.to_owned();
+        if plan.has_contract(of) && effects.is_some_and(|effects| !effects.is_empty()) {
+            reason += &format!(
+                "\n  = help: to judge nothing but its `effect`, add contract.{}.waive.\"*\" = \"your reason\"",
+                toml_key(of)
+            );
+        }
+        CheckError::Unjudged { of: of.to_owned(), reason }
+    }
 }

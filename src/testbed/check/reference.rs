@@ -9,7 +9,7 @@ use retrial_plan::{EventName, Plan};
 use retrial_trial::run_observed;
 
 use crate::attempt::{Attempt, Tried};
-use crate::claims::{Claim, Judgement, Symptom};
+use crate::claims::{Judgement, Symptom};
 use crate::contracts::{in_rounds, with_outputs};
 use crate::error::CheckError;
 use crate::options::Options;
@@ -88,7 +88,7 @@ impl Reference {
         let attempt = Attempt { stage: Arc::new(stage), rounds, seed };
         let tried = attempt.divide(&trial);
         if !tried.iter().any(Tried::fails) {
-            require_verdicts(&attempt.stage.claims, tried.last().expect("a trial has a round"))?;
+            require_verdicts(&attempt.stage, tried.last().expect("a trial has a round"))?;
         }
         let mut points: Vec<Point> = Vec::new();
         for point in tried.iter().rev().flat_map(|it| &it.points) {
@@ -111,12 +111,12 @@ impl Reference {
 }
 
 /// Fails unless the trial without faults has decided something, and has left no required claim open.
-fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), CheckError> {
+fn require_verdicts(stage: &Stage, reference: &Tried) -> Result<(), CheckError> {
     let mut is_decided = reference.bug.is_some();
-    for (claim, judgement) in claims.iter().zip(&reference.judgements) {
+    for (claim, judgement) in stage.claims.iter().zip(&reference.judgements) {
         match judgement {
             Judgement::Unknown(reason) if claim.is_required && !reference.fails() => {
-                return Err(CheckError::Unjudged { of: claim.of.clone(), reason: reason.clone() });
+                return Err(CheckError::unjudged(&stage.plan, &claim.of, reason));
             }
             Judgement::Holds | Judgement::Asked | Judgement::Violated(_) => {
                 is_decided |=

@@ -279,8 +279,8 @@ pub struct GroupPlan {
     /// the name of its machine, such as billing-1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hostname: Option<String>,
-    /// A hand-written entry of the group's contract: every record owes this effect once. Other outputs are then judged
-    /// only if the scenario has [contract.NAME] too. It is a printed line, { line = "charged {record}" }; an
+    /// A hand-written entry of the group's contract: every record owes this effect once. `retrial check` judges the
+    /// other outputs too, and `retrial run` if the scenario has [contract.NAME]. It is a printed line, { line = "charged {record}" }; an
     /// output record, { topic = "invoices" }; an HTTP call, { call = "POST http://payments/charges" }; or a row in a
     /// database, { rows = "select order_id from invoices", in = "db" }.
     /// If several effects are listed, a record needs all of them, or any one that has alternative = true. A record

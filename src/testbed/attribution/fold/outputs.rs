@@ -76,11 +76,14 @@ impl Subject {
         error: &Arc<str>,
     ) {
         let declared = matched.and_then(|it| self.declared[it].inputs(&self.ledger, output).ok());
-        let declared =
-            declared.map(|works| works.into_iter().map(|work| (work, Vec::new())).collect());
-        for (work, effects) in
-            declared.or_else(|| Some(self.judge()?.rejected(output))).unwrap_or_default()
-        {
+        // One output may be both a hand-written effect and a further entry of the contract.
+        let mut rejected = self.judge().map(|judge| judge.rejected(output)).unwrap_or_default();
+        for work in declared.into_iter().flatten() {
+            if rejected.iter().all(|(known, _)| *known != work) {
+                rejected.push((work, Vec::new()));
+            }
+        }
+        for (work, effects) in rejected {
             self.emit_about(
                 self.in_hand(work, &output.by),
                 event.id,
