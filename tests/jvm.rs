@@ -1,4 +1,4 @@
-//! `run.tune-jvm`: a class archive is used, changes no trial by being cached, and never outlives an edit.
+//! `run.tune-runtimes`: a class archive is used, changes no trial by being cached, and never outlives an edit.
 
 use std::{fs, process::Command};
 
@@ -10,6 +10,7 @@ use crate::clients::environment::java_client;
 /// `plain.jar`. Their entries are not compressed, so that an edit keeps their sizes.
 const BUILD: &str = r#"
 mkdir -p BOOT-INF/classes BOOT-INF/lib
+cp Old.class BOOT-INF/classes
 cp "$1"/kafka-clients-* "$1"/slf4j-api-* BOOT-INF/lib
 javac -cp 'BOOT-INF/lib/*' -d BOOT-INF/classes Charges.java
 printf 'Main-Class: org.springframework.boot.loader.launch.JarLauncher\nStart-Class: Charges\n' > manifest
@@ -18,9 +19,14 @@ jar c0f plain.jar -C BOOT-INF/classes .
 echo 'exec java -Xshare:on -cp "$PWD/plain.jar:BOOT-INF/lib/*" Charges' > start.sh
 "#;
 
+/// A class of Java 1.4 whose initialiser is `jsr 4; return; astore_0; ret 0`. Libraries of that age have `jsr` in each `finally`.
+const OLD_CLASS: &[u8] = b"\xca\xfe\xba\xbe\0\0\0\x30\0\x08\x01\0\x03Old\x07\0\x01\x01\0\x10java/lang/Object\x07\0\x03\
+    \x01\0\x08<clinit>\x01\0\x03()V\x01\0\x04Code\0\x21\0\x02\0\x04\0\0\0\0\0\x01\0\x08\0\x05\0\x06\0\x01\0\x07\0\0\0\x13\
+    \0\x01\0\x01\0\0\0\x07\xa8\0\x04\xb1\x4b\xa9\0\0\0\0\0\0\0";
+
 const SCENARIO: &str = r#"scenario = 1
 title = "A tuned JVM"
-run.tune-jvm = true
+run.tune-runtimes = true
 topics.orders = {}
 producers.shop = { topic = "orders", records = 3, value = "order-{i}" }
 groups.billing = { topics = ["orders"], program = PROGRAM }
@@ -50,6 +56,7 @@ impl Project {
     fn build(&self, verb: &str) {
         let source = include_str!("fixtures/programs/Charges.java").replace("charged", verb);
         fs::write(self.directory.path().join("Charges.java"), source).unwrap();
+        fs::write(self.directory.path().join("Old.class"), OLD_CLASS).unwrap();
         self.shell(BUILD);
     }
 
@@ -81,7 +88,7 @@ impl Project {
     }
 }
 
-fn digest(report: &str) -> &str {
+pub(crate) fn digest(report: &str) -> &str {
     report
         .split_once(", trace ")
         .unwrap_or_else(|| panic!("{report}"))

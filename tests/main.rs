@@ -11,6 +11,7 @@ mod browser;
 mod cleaning_crashes;
 mod clients;
 mod command_line;
+mod compile_caches;
 mod conformance;
 #[cfg(target_os = "linux")]
 mod contract;

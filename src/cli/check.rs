@@ -327,7 +327,7 @@ fn infer_scenario(
         overrides: args
             .overrides
             .iter()
-            .filter(|it| it.starts_with("run.tune-jvm"))
+            .filter(|it| it.starts_with("run.tune-runtimes"))
             .cloned()
             .collect(),
         is_to_be_saved: args.write.is_some(),

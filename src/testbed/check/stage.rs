@@ -5,7 +5,7 @@ use std::time::Duration;
 use retrial_checker::Trial;
 use retrial_history::{Setup, Standing};
 use retrial_plan::{End, Expectation, Guarantee, Plan, Span, Start, TextTemplate, TopicPlan};
-use retrial_trial::{java_commands, keys_and_partitions, setup_of, without_faults};
+use retrial_trial::{keys_and_partitions, setup_of, without_faults};
 use retrial_types::SortedSet;
 
 use crate::claims::{Claim, Symptom, claims, for_each_output, is_under_test};
@@ -379,8 +379,6 @@ pub(crate) fn economise(plan: &mut Plan) {
             .config
             .entry("metadata.max.idle.interval.ms".into())
             .or_insert_with(|| "0".into());
-    }
-    if java_commands(plan).next().is_some() {
-        plan.run.tune_jvm.get_or_insert(true);
+        plan.run.tune_runtimes.get_or_insert(true);
     }
 }

@@ -398,17 +398,16 @@ fn a_group_that_stops_at_a_malformed_record_does_not_hide_the_losses_of_another(
 }
 
 #[test]
-fn a_jvm_is_tuned_unless_the_scenario_forbids_that() {
-    let tuned = |program: &[&str], given| {
+fn real_programs_are_tuned_unless_the_scenario_forbids_that() {
+    let tuned = |program: Option<&str>, given| {
         let mut plan = Plan::clone(&plan(COMMITS_LAST));
-        plan.groups["billing"].program = Some(program.iter().copied().map(Into::into).collect());
-        plan.run.tune_jvm = given;
-        base_plan(&plan, &[]).run.tune_jvm
+        plan.groups["billing"].program = program.map(|file| vec![file.into()]);
+        plan.run.tune_runtimes = given;
+        base_plan(&plan, &[]).run.tune_runtimes
     };
-    assert_eq!(tuned(&["/opt/jdk/bin/java"], None), Some(true));
-    assert_eq!(tuned(&["sh", "-c", "exec java -jar billing.jar"], None), Some(true));
-    assert_eq!(tuned(&["java"], Some(false)), Some(false));
-    assert_eq!(tuned(&["python3", "java/billing.py"], None), None);
+    assert_eq!(tuned(Some("java"), None), Some(true));
+    assert_eq!(tuned(Some("java"), Some(false)), Some(false));
+    assert_eq!(tuned(None, None), None);
 }
 
 #[test]

@@ -15,7 +15,7 @@ use std::{
     sync::{Arc, Once},
 };
 
-use retrial_kernel::{HostError, MachineFiles, Repeatability, host_command, remove_tree};
+use retrial_kernel::{HostError, MachineFiles, Program, Repeatability, host_command, remove_tree};
 use retrial_plan::Plan;
 
 use crate::copy::copy_layer;
@@ -30,6 +30,14 @@ for try in 1 2 3; do chmod -R u+rwx "$1"; rm -rf "$1" && exit; sleep 1; done"#;
 
 /// The limit on names that are tried for a trial's directory.
 const MAX_ATTEMPTS: u32 = 10_000;
+
+/// The directory of a machine in which Retrial makes a runtime write files. Those are not the program's outputs.
+pub const OWN_FILES: &str = "/run/retrial-runtime";
+
+/// Returns the host's directory behind [`OWN_FILES`].
+pub(crate) fn own_files_of(program: &Program) -> PathBuf {
+    program.files.private.join(OWN_FILES.trim_start_matches('/'))
+}
 
 /// Checks that this host can run programs in virtual time. Warns on standard error, once, if their runs may not repeat.
 ///

@@ -6,6 +6,7 @@
 //! | `brokers`, `observe`, `contents` | Retrial's own brokers, their events, and the logs on their disks |
 //! | `directories`, `copy`, `network` | the files and the host names that real processes see |
 //! | `command`, `printed` | runs a short command; splits output into lines |
+//! | `tuning`, `compile_caches` | makes the starts of programs cheaper |
 //! | `java`, `jvm_options` | builds Java code, and tunes a JVM |
 //! | `cache` | keeps prepared files between commands |
 //! | `real_time` | ordinary processes or containers, in real time |
@@ -15,6 +16,7 @@
 mod brokers;
 mod cache;
 mod command;
+mod compile_caches;
 mod contents;
 mod copy;
 mod directories;
@@ -27,6 +29,7 @@ mod observe;
 mod printed;
 pub mod real_time;
 mod spans;
+mod tuning;
 
 pub use brokers::{BROKER_PORT, Placement, add_brokers, bootstrap};
 pub use cache::{CacheError, cached, cached_directory, version_of};
@@ -35,9 +38,10 @@ pub use contents::{
     Segments, StoredBatch, contents, contents_and_transactions, segments, stored_batch,
     transactions,
 };
-pub use directories::{DirectoriesError, TrialDirectories, check_host};
+pub use directories::{DirectoriesError, OWN_FILES, TrialDirectories, check_host};
 pub use jvm_options::add_jvm_option;
 pub use machines::{Deployment, Exit, Machines, Order, Program, Status};
 pub use network::with_host_names;
 pub use printed::{Lines, StderrTail, Writers, failure, shortened};
 pub use spans::sample;
+pub use tuning::{StartCaches, Tuning};

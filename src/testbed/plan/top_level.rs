@@ -194,11 +194,11 @@ pub struct RunPlan {
     /// timers take at most twice as long. It has no effect on other programs, or in real time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timer_slack: Option<Span>,
-    /// If true, a real program on the JVM starts faster: it gets options for a short life, its Spring Boot jar is unpacked,
-    /// and its classes come from an archive that is made after the first serial run. `retrial check` sets it, unless it is
-    /// false. It has no effect in real time.
+    /// If true, real programs start faster. A JVM gets options for a short life, and its Spring Boot jar is unpacked. After
+    /// the first serial run, it has an archive of its classes, and Python and Node.js have their compile caches. `retrial
+    /// check` sets it, unless it is false. It has no effect in real time.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub tune_jvm: Option<bool>,
+    pub tune_runtimes: Option<bool>,
     /// Set while `retrial check` discovers a scenario. Not a key of scenario files.
     #[serde(skip)]
     pub discovery: Option<crate::Discovery>,
@@ -218,7 +218,7 @@ impl Default for RunPlan {
             apache_kafka: None,
             thread_switches: 0.0,
             timer_slack: None,
-            tune_jvm: None,
+            tune_runtimes: None,
             discovery: None,
         }
     }

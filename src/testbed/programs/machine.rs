@@ -214,7 +214,10 @@ impl RealProgram {
             disk: self.context.trial.machines.mounted_disk(&self.node),
             timer_slack: self.context.trial.plan.run.timer_slack.map(|Span(it)| it),
         };
-        self.context.trial.jvms.tune(&command, &mut program, self.directories());
+        if !matches!(self.role, Role::Server { has_kind: true }) {
+            let tuning = &self.context.trial.tuning;
+            tuning.apply(&command, &mut program, self.directories()).map_err(no_folder)?;
+        }
         if let Some(authority) = self.context.security.authority() {
             trust(authority, &mut program);
         }

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use retrial_history::{EffectMatch, EventId, NodeName, Output, ProgramEvent};
-use retrial_machines::{Machines, TrialDirectories, java::Jvms};
+use retrial_machines::{Machines, TrialDirectories, Tuning};
 use retrial_plan::{EffectPlan, Observable, Plan};
 use retrial_types::SortedMap;
 use retrial_wire::Written;
@@ -24,7 +24,7 @@ pub struct Context {
     pub servers: SortedMap<String, Arc<Server>>,
     /// True in the trial of `[setup]`. Its outputs are not used, and what a server has at its shutdown must be on its disk.
     pub is_setup: bool,
-    pub jvms: Jvms,
+    pub tuning: Tuning,
 }
 
 impl Context {
@@ -43,7 +43,7 @@ impl Context {
             directories,
             servers: plan.servers.keys().map(server).collect(),
             is_setup: false,
-            jvms: Jvms::default(),
+            tuning: Tuning::default(),
         }
     }
 

@@ -19,7 +19,7 @@ mod workload;
 pub use acts::{ActKind, Acts};
 pub use retrial_apache::Release;
 pub use retrial_kernel::allow_unconfined;
-pub use retrial_machines::{check_host, java::java_commands};
+pub use retrial_machines::check_host;
 pub use retrial_programs::{Handshake, Observations, Protocol};
 pub use retrial_sim::Fork;
 pub use retrial_sinks::find_migrations;

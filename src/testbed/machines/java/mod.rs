@@ -8,4 +8,4 @@ mod tuning;
 
 pub use agent::{AgentError, switch_threads};
 pub use tools::{JARS, compile, download, run};
-pub use tuning::{Archives, Jvms, java_commands};
+pub(crate) use tuning::{Layout, add_options, attach_archive, dump_archive, layouts, list_classes};

@@ -1,15 +1,14 @@
-//! Makes the starts of a JVM cheaper, which are most of what its trials cost: `run.tune-jvm`.
+//! Makes the starts of a JVM cheaper, which are most of what its trials cost.
 //!
-//! The JVMs of a plan's first serial run list the classes that they load, and all later trials start with a class data sharing
-//! (CDS) archive of those. An archive changes the timing of a trial, so it must not matter whether it was cached. That holds
-//! because the first serial run never has one, and because it is dumped in a simulation too, at the machine's fixed paths.
+//! A class data sharing (CDS) archive outlives a command, so a cached one must be the one that a new dump would make. That
+//! holds because it is dumped in a simulation, at the machine's fixed paths.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::Read as _,
     path::{Path, PathBuf},
-    sync::{Arc, LazyLock},
+    sync::LazyLock,
     time::Duration,
 };
 
@@ -21,7 +20,7 @@ use super::jars;
 use crate::{
     cache::{CacheError, cached, mark_as_used, version_of},
     command::simulate,
-    directories::TrialDirectories,
+    directories::{OWN_FILES, own_files_of},
     jvm_options::add_jvm_option,
 };
 
@@ -42,7 +41,7 @@ const OPTIONS: [&str; 10] = [
     // The thread that would enlarge this table gets no turn while the main thread is busy.
     "-XX:+UnlockExperimentalVMOptions",
     "-XX:SymbolTableSize=262144",
-    // An archive that is mapped at another address has to be patched.
+    // The JDK's own archive has to be patched if it is mapped at another address.
     "-XX:ArchiveRelocationMode=0",
 ];
 
@@ -51,10 +50,10 @@ const UNPACKED: &str = "/retrial/java/application";
 const ARCHIVED: &str = "/retrial/java/archive";
 const ARCHIVE: &str = "classes.jsa";
 
-/// The files in a machine's `/run` to which a JVM writes its classes, its system properties, and where each class is from.
-const CLASS_LIST: &str = "retrial.classlist";
-const LOG: &str = "retrial.vmlog";
-const SOURCES: &str = "retrial-sources.vmlog";
+/// The files in [`OWN_FILES`] to which a JVM writes its classes, its system properties, and where each class is from.
+const CLASS_LIST: &str = "classes";
+const LOG: &str = "properties";
+const SOURCES: &str = "sources";
 
 /// The most bytes that are read of a script, and of each of those files.
 const MAX_SCRIPT_BYTES: u64 = 64 << 10;
@@ -69,31 +68,9 @@ type LayoutKey = (String, Command, bool);
 /// The layouts of this process. Each costs a look into every jar.
 static LAYOUTS: LazyLock<Lock<BTreeMap<LayoutKey, Layout>>> = LazyLock::new(Lock::default);
 
-/// How the JVMs of one trial start; cheap to clone.
-#[derive(Clone, Default)]
-pub struct Jvms {
-    layouts: BTreeMap<Command, Layout>,
-    archives: Archives,
-}
-
-/// The class archives of a plan's commands.
-#[derive(Clone, Default)]
-pub enum Archives {
-    /// There are none.
-    #[default]
-    None,
-    /// The trial is to find out which classes they need.
-    Wanted(Arc<Lock<Started>>),
-    /// Their entries in the cache.
-    Dumped(Arc<BTreeMap<Command, PathBuf>>),
-}
-
-/// The latest start of each command, with the directories that have its files.
-type Started = BTreeMap<Command, (Program, Arc<TrialDirectories>)>;
-
 /// Where the classes of a command are.
 #[derive(Clone, Default)]
-struct Layout {
+pub(crate) struct Layout {
     /// The index of the argument with its jar or its class path, and what replaces that.
     argument: Option<(usize, String)>,
     /// If that jar is unpacked, its hash and its entry in the cache.
@@ -101,7 +78,7 @@ struct Layout {
 }
 
 /// Returns the commands of a plan that name `java`, themselves or in a shell script.
-pub fn java_commands(plan: &Plan) -> impl Iterator<Item = &Command> {
+fn java_commands(plan: &Plan) -> impl Iterator<Item = &Command> {
     let names_java = |text: &str| {
         text.split(|it: char| !it.is_alphanumeric() && !"._-".contains(it))
             .any(|word| word == "java")
@@ -136,70 +113,55 @@ fn read(file: &Path, limit: u64) -> Option<String> {
     Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-impl Jvms {
-    /// Prepares the JVMs of a plan, if it has `run.tune-jvm`. It must not be called within a simulation.
-    ///
-    /// # Errors
-    /// Fails if the cache cannot be written.
-    pub fn new(plan: &Plan, archives: Archives) -> Result<Jvms, CacheError> {
-        let mut layouts = BTreeMap::new();
-        if plan.run.tune_jvm != Some(true) || plan.run.real_time {
-            return Ok(Jvms::default());
+/// Returns the layout of each command of a plan that starts a JVM.
+pub(crate) fn layouts(plan: &Plan) -> Result<BTreeMap<Command, Layout>, CacheError> {
+    let (has_setup, mut layouts) = (!plan.setup.commands.is_empty(), BTreeMap::new());
+    for command in java_commands(plan) {
+        let (mut known, key) = (LAYOUTS.lock(), (plan.folder.clone(), command.clone(), has_setup));
+        if !known.contains_key(&key) {
+            known.insert(key.clone(), Layout::of(command, Path::new(&plan.folder), has_setup)?);
         }
-        for command in java_commands(plan) {
-            let has_setup = !plan.setup.commands.is_empty();
-            let (mut known, key) =
-                (LAYOUTS.lock(), (plan.folder.clone(), command.clone(), has_setup));
-            if !known.contains_key(&key) {
-                known.insert(key.clone(), Layout::of(command, Path::new(&plan.folder), has_setup)?);
-            }
-            known[&key].unpacked.iter().try_for_each(|(_, entry)| mark_as_used(entry))?;
-            layouts.insert(command.clone(), known[&key].clone());
-        }
-        if let Archives::Dumped(entries) = &archives {
-            entries.values().try_for_each(|entry| mark_as_used(entry))?;
-        }
-        Ok(Jvms { layouts, archives })
+        known[&key].unpacked.iter().try_for_each(|(_, entry)| mark_as_used(entry))?;
+        layouts.insert(command.clone(), known[&key].clone());
     }
+    Ok(layouts)
+}
 
-    /// Changes a program with this command, if that is one of the JVMs.
-    pub fn tune(
-        &self,
-        command: &Command,
-        program: &mut Program,
-        directories: &Arc<TrialDirectories>,
-    ) {
-        let Some(layout) = self.layouts.get(command) else { return };
-        layout.apply(program);
-        let mut options = OPTIONS.map(String::from).to_vec();
-        match &self.archives {
-            Archives::None => {}
-            Archives::Wanted(started) => {
-                started.lock().insert(command.clone(), (program.clone(), Arc::clone(directories)));
-                options.extend([
-                    format!("-XX:DumpLoadedClassList=/run/{CLASS_LIST}"),
-                    format!("-XX:LogFile=/run/{LOG}"),
-                    format!("-Xlog:class+load:file=/run/{SOURCES}:none:filecount=0"),
-                ]);
-                // The log begins with the system properties, and the list of flags is long enough to flush them.
-                options.extend(
-                    ["-XX:+LogVMOutput", "-XX:-DisplayVMOutput", "-XX:+PrintFlagsFinal"]
-                        .map(String::from),
-                );
-            }
-            Archives::Dumped(entries) => {
-                if let Some(entry) = entries.get(command) {
-                    program.files.attached.push((ARCHIVED.into(), entry.clone()));
-                    // A JVM that rejects the archive does without, and must not say so on the program's stdout.
-                    options.extend([
-                        format!("-XX:SharedArchiveFile={ARCHIVED}/{ARCHIVE}"),
-                        "-Xlog:all=off".into(),
-                    ]);
-                }
-            }
-        }
-        options.iter().rev().for_each(|option| add_jvm_option(&mut program.environment, option));
-    }
+/// Adds [`OPTIONS`], before all others.
+pub(crate) fn add_options(program: &mut Program) {
+    add_all(program, &OPTIONS);
+}
+
+fn add_all(program: &mut Program, options: &[&str]) {
+    options.iter().rev().for_each(|option| add_jvm_option(&mut program.environment, option));
+}
+
+/// Makes the JVMs of a program write what [`dump_archive`] needs.
+pub(crate) fn list_classes(program: &mut Program) {
+    let options = [
+        &format!("-XX:DumpLoadedClassList={OWN_FILES}/{CLASS_LIST}"),
+        &format!("-XX:LogFile={OWN_FILES}/{LOG}"),
+        &format!("-Xlog:class+load:file={OWN_FILES}/{SOURCES}:none:filecount=0"),
+        // The log begins with the system properties, and the list of flags is long enough to flush them.
+        "-XX:+LogVMOutput",
+        "-XX:-DisplayVMOutput",
+        "-XX:+PrintFlagsFinal",
+    ];
+    add_all(program, &options);
+}
+
+/// Gives the JVMs of a program the archive in this entry of the cache.
+pub(crate) fn attach_archive(program: &mut Program, entry: &Path) {
+    program.files.attached.push((ARCHIVED.into(), entry.into()));
+    let options = [
+        &format!("-XX:SharedArchiveFile={ARCHIVED}/{ARCHIVE}"),
+        // A JVM that rejects the archive does without, and must not say so on the program's stdout.
+        "-Xlog:all=off",
+        // Java 17 writes to the archive when it links an old class with a `jsr` instruction (JDK-8302795), and crashes unless
+        // the mapping is writable. That of a relocated archive is.
+        "-XX:ArchiveRelocationMode=1",
+    ];
+    add_all(program, &options);
 }
 
 impl Layout {
@@ -246,7 +208,7 @@ impl Layout {
         ))
     }
 
-    fn apply(&self, program: &mut Program) {
+    pub(crate) fn apply(&self, program: &mut Program) {
         let Some((index, replacement)) = &self.argument else { return };
         if let Some((hash, entry)) = &self.unpacked {
             // A set-up command may have built another jar on the machine.
@@ -272,25 +234,19 @@ fn optional(entry: Result<PathBuf, CacheError>) -> Result<Option<PathBuf>, Cache
     }
 }
 
-impl Archives {
-    /// Returns those of a trial that is to find out which classes they need.
-    pub fn wanted() -> Archives {
-        Archives::Wanted(Arc::default())
-    }
+/// Returns the entry with the archive for the last JVM that a program has started; `None` if that has left no list of its
+/// classes, or rejects it.
+pub(crate) fn dump_archive(program: &Program) -> Result<Option<PathBuf>, CacheError> {
+    dump(program).map_or(Ok(None), optional)
+}
 
-    /// Dumps the archives that were wanted, once that trial has ended. A JVM that rejects its list gets none.
-    ///
-    /// # Errors
-    /// Fails if the cache cannot be written.
-    pub fn dump(self) -> Result<Archives, CacheError> {
-        let Archives::Wanted(started) = self else { return Ok(self) };
-        let (started, mut entries) = (std::mem::take(&mut *started.lock()), BTreeMap::new());
-        for (command, (program, _directories)) in started {
-            entries.extend(
-                dump(&program).map(optional).transpose()?.flatten().map(|entry| (command, entry)),
-            );
-        }
-        Ok(Archives::Dumped(Arc::new(entries)))
+/// Tells a dump that this host has prevented from one that fails everywhere. Only after the second may trials go without the
+/// archive, since they are the same on every host.
+fn dump_error(message: String) -> CacheError {
+    let of_host = ["No space left", "quota exceeded", "Unable to write", "SIGKILL"];
+    match of_host.iter().any(|cause| message.contains(cause)) {
+        true => std::io::Error::other(message).into(),
+        false => CacheError::Failed(message),
     }
 }
 
@@ -312,10 +268,9 @@ fn has_namesake(jars: &[PathBuf], sources: &str, program: &Program) -> bool {
     })
 }
 
-/// Returns the entry with the archive for the last JVM that a program has started; `None` if that has left no list.
 fn dump(program: &Program) -> Option<Result<PathBuf, CacheError>> {
     let [classes, log, sources] = [CLASS_LIST, LOG, SOURCES]
-        .map(|name| read(&program.files.private.join("run").join(name), MAX_LIST_BYTES));
+        .map(|name| read(&own_files_of(program).join(name), MAX_LIST_BYTES));
     let (classes, log, sources) = (classes?, log?, sources?);
     // The JVM was killed, perhaps within a line.
     let classes = &classes[..=classes.rfind('\n')?];
@@ -358,7 +313,7 @@ fn dump(program: &Program) -> Option<Result<PathBuf, CacheError>> {
             disk: None,
             timer_slack: None,
         };
-        simulate(dumping, DUMP_LIMIT).map_err(CacheError::Failed)?;
+        simulate(dumping, DUMP_LIMIT).map_err(dump_error)?;
         fs::rename(private.join("tmp").join(ARCHIVE), entry.join(ARCHIVE))?;
         backdate(&entry.join(ARCHIVE))?;
         Ok(remove_tree(&private).and_then(|()| remove_tree(&directory))?)

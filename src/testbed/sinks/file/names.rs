@@ -5,8 +5,8 @@ use std::path::Path;
 /// The directories and extensions of what runtimes and libraries write for themselves.
 const RUNTIME_DIRECTORIES: [&str; 5] =
     ["__pycache__", "hsperfdata_", "node-compile-cache", "v8-compile-cache", "bootsnap"];
-const RUNTIME_EXTENSIONS: [&str; 11] =
-    ["classlist", "vmlog", "dbtmp", "pid", "lock", "lck", "pyc", "class", "jar", "jsa", "so"];
+const RUNTIME_EXTENSIONS: [&str; 9] =
+    ["dbtmp", "pid", "lock", "lck", "pyc", "class", "jar", "jsa", "so"];
 /// The bookkeeping of RocksDB and LevelDB, without numbers. It has facts about the host, and ids from `rdrand`.
 const STORE_FILES: [&str; 7] =
     ["LOG", "LOG.old", "LOCK", "IDENTITY", "CURRENT", "MANIFEST-", "OPTIONS-"];
@@ -38,7 +38,8 @@ fn has_extension(path: &Path, wanted: &[&str]) -> bool {
 pub(super) fn is_of_runtime(path: &Path) -> bool {
     let is_runtime = |name: &str| RUNTIME_DIRECTORIES.iter().any(|it| name.starts_with(it));
     let is_own = |path: &Path| has_extension(path, &RUNTIME_EXTENSIONS);
-    directories(path).any(is_runtime)
+    path.starts_with(retrial_machines::OWN_FILES)
+        || directories(path).any(is_runtime)
         || is_own(path)
         || STORE_FILES
             .contains(&name(path).trim_end_matches(|it: char| it.is_ascii_digit() || it == '.'))

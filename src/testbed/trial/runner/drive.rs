@@ -13,8 +13,8 @@ use retrial_history::{
     TrialEvent, cut_off_reason,
 };
 use retrial_machines::{
-    Machines, Placement, Status, add_brokers, bootstrap, contents, java::Jvms,
-    real_time::keep_pace, transactions,
+    Machines, Placement, Status, Tuning, add_brokers, bootstrap, contents, real_time::keep_pace,
+    transactions,
 };
 use retrial_model::Timelines;
 use retrial_plan::{Action, End, Plan, ServiceCall, Start};
@@ -117,7 +117,7 @@ pub(super) async fn drive(
     world: World,
     plan: Arc<Plan>,
     seed: u64,
-    sinks: Result<(Prepared, Stage, Jvms), SetupError>,
+    sinks: Result<(Prepared, Stage, Tuning), SetupError>,
     recorder: Recorder,
     schedule: Option<Schedule>,
     attributor: Option<Arc<Attributor>>,
@@ -172,7 +172,7 @@ impl Driver {
         world: World,
         plan: Arc<Plan>,
         seed: u64,
-        (sinks, stage, jvms): (Prepared, Stage, Jvms),
+        (sinks, stage, tuning): (Prepared, Stage, Tuning),
         recorder: Recorder,
         schedule: Option<Schedule>,
         attributor: Option<Arc<Attributor>>,
@@ -188,7 +188,7 @@ impl Driver {
         let directories = directories.map_err(of_trial)?;
         let probes = Probes::default();
         let mut context = Context::new(&plan, &machines, directories.clone());
-        (context.is_setup, context.jvms) = (stage.scope().is_some(), jvms);
+        (context.is_setup, context.tuning) = (stage.scope().is_some(), tuning);
         let sinks = sinks.start(&context).map_err(of_trial)?;
         let programs = Programs::add(&context, &sinks, &probes).map_err(of_trial)?;
         let servers = Servers::add(&programs).map_err(of_trial)?;

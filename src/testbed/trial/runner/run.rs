@@ -5,10 +5,7 @@ use std::{sync::Arc, thread, time::Duration};
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
 use retrial_env::WallTime;
 use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder, Setup};
-use retrial_machines::{
-    java::{Archives, Jvms},
-    real_time,
-};
+use retrial_machines::{StartCaches, Tuning, real_time};
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
 use retrial_programs::Observations;
@@ -82,10 +79,10 @@ fn run_on_new_thread(
     is_traced: bool,
 ) -> (Trial, Vec<Message>, Observations) {
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
-    let Learnt { terms, archives } = learnt(plan, run_serially);
+    let Learnt { terms, caches } = learnt(plan, run_serially);
     let mode = Mode {
         terms,
-        archives,
+        caches,
         snapshot: snapshot(plan, run_commands),
         is_traced,
         ..Mode::default()
@@ -98,10 +95,10 @@ fn run_serially(
     seed: u64,
     schedule: Schedule,
     start_time: Option<WallTime>,
-    archives: Archives,
+    caches: StartCaches,
 ) -> Trial {
     let mode = Mode {
-        archives,
+        caches,
         schedule: Some(schedule),
         snapshot: snapshot(plan, run_commands),
         ..Mode::default()
@@ -130,7 +127,7 @@ fn setup_with(plan: &Plan, terms: &AllTerms) -> Setup {
 #[derive(Default)]
 struct Mode {
     terms: AllTerms,
-    archives: Archives,
+    caches: StartCaches,
     /// Set if the trial is itself a serial run.
     schedule: Option<Schedule>,
     is_traced: bool,
@@ -146,13 +143,13 @@ fn spawn(
     options: WorldOptions,
     mode: Mode,
 ) -> (Trial, Vec<Message>, Observations) {
-    let jvms =
-        Jvms::new(plan, mode.archives.clone()).map_err(|error| ("trial".into(), error.to_string()));
+    let tuning =
+        Tuning::new(plan, mode.caches.clone()).map_err(|error| ("trial".into(), error.to_string()));
     thread::scope(|scope| {
         let trial = thread::Builder::new()
             .name(format!("{} seed {seed}", plan.name))
             .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, || run_here(plan, variant, seed, options, mode, jvms))
+            .spawn_scoped(scope, || run_here(plan, variant, seed, options, mode, tuning))
             .expect("a thread can be spawned");
         // The simulator catches the panics of its machines; only the testbed itself can panic here.
         trial.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
@@ -165,7 +162,7 @@ fn run_here(
     seed: u64,
     options: WorldOptions,
     Mode { terms, schedule, is_traced, snapshot, stage, .. }: Mode,
-    jvms: Result<Jvms, SetupError>,
+    tuning: Result<Tuning, SetupError>,
 ) -> (Trial, Vec<Message>, Observations) {
     let plan = &expand(plan, seed, options.fork);
     let recorder = Recorder::new(setup_with(plan, &terms));
@@ -179,7 +176,7 @@ fn run_here(
         plan.run.real_time.then(real_time::wall_time).or(after_setup).or(options.start_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
     let stage = snapshot.as_ref().map_or(Ok(stage), |it| it.begin(&recorder));
-    let sinks = stage.and_then(|stage| Ok((Prepared::new(plan)?, stage, jvms?)));
+    let sinks = stage.and_then(|stage| Ok((Prepared::new(plan)?, stage, tuning?)));
     let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| {
             drive(

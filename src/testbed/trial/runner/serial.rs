@@ -13,7 +13,7 @@ use retrial_attribution::{Proposal, SerialRun, Terms, propose};
 use retrial_checker::{Trial, TrialEnd};
 use retrial_env::{Lock, WallTime};
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
-use retrial_machines::java::Archives;
+use retrial_machines::StartCaches;
 use retrial_model::Model;
 use retrial_payloads::{Generator, Schemas};
 use retrial_plan::{
@@ -30,15 +30,16 @@ pub(super) type AllTerms = BTreeMap<String, Arc<Terms>>;
 #[derive(Clone, Default)]
 pub(super) struct Learnt {
     pub terms: AllTerms,
-    pub archives: Archives,
+    pub caches: StartCaches,
 }
 
 /// Runs a plan with a seed, a schedule and the wall time of its start.
-pub(super) type Runner = fn(&Arc<Plan>, u64, Schedule, Option<WallTime>, Archives) -> Trial;
+pub(super) type Runner = fn(&Arc<Plan>, u64, Schedule, Option<WallTime>, StartCaches) -> Trial;
 
-/// The silence between two records and the time after the last, in seconds. The second pace is for programs that work or
-/// flush too slowly for the first.
-const PACES: [(u64, u64); 2] = [(1, TAIL.as_secs()), (12, 200)];
+/// The silence between two records and the time after the last. The second pace is for programs that work or flush too slowly
+/// for the first.
+const PACES: [(Duration, Duration); 2] =
+    [(Duration::from_secs(1), TAIL), (Duration::from_secs(12), Duration::from_secs(200))];
 /// How long a serial run usually waits for outputs after its last record.
 pub(super) const TAIL: Duration = Duration::from_secs(65);
 /// The second run begins at 01:07:13.250 instead of midnight, so that all times differ but not the date, for which a
@@ -52,8 +53,35 @@ const SHARED_IDLE_TIMEOUT: Duration = Duration::from_secs(720);
 /// The most plans whose terms are kept.
 const MAX_CACHED: usize = 16;
 
-type Cached = ((Plan, Vec<String>), Arc<OnceLock<Learnt>>);
-static CACHE: LazyLock<Lock<Vec<Cached>>> = LazyLock::new(Lock::default);
+/// The most records of each source in the run from which the start caches are made. The brief serial runs of a check have as
+/// many, so its full ones need no further run and no further class archive.
+const TRAINING_RECORDS: u64 = 40;
+
+/// The latest results of a function, each of which only one thread computes.
+struct Memo<K, V>(Lock<Vec<(K, Arc<OnceLock<V>>)>>);
+
+impl<K: PartialEq + Clone, V: Clone> Memo<K, V> {
+    fn new() -> Self {
+        Memo(Lock::default())
+    }
+
+    fn get(&self, key: &K, compute: impl FnOnce() -> V) -> V {
+        let mut all = self.0.lock();
+        let at = all.iter().position(|(known, _)| known == key);
+        let slot = at.map(|at| all.remove(at).1).unwrap_or_default();
+        all.insert(0, (key.clone(), Arc::clone(&slot)));
+        all.truncate(MAX_CACHED);
+        drop(all);
+        slot.get_or_init(compute).clone()
+    }
+}
+
+/// A first serial run, and the start caches that are made from it.
+type Training = Result<(Arc<Trial>, StartCaches), String>;
+
+static LEARNT: LazyLock<Memo<(Plan, Vec<String>), Learnt>> = LazyLock::new(Memo::new);
+/// By the plan of the run, and whether it is slow.
+static TRAININGS: LazyLock<Memo<(Plan, bool), Training>> = LazyLock::new(Memo::new);
 
 /// Returns what a plan needs of serial runs. That depends on neither its seed nor its faults.
 pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
@@ -67,13 +95,7 @@ pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
         return Learnt::default();
     }
     let key = (serial_plan(plan), groups);
-    let mut cache = CACHE.lock();
-    let known =
-        cache.iter().position(|it| it.0 == key).map(|at| cache.remove(at).1).unwrap_or_default();
-    cache.insert(0, (key.clone(), Arc::clone(&known)));
-    cache.truncate(MAX_CACHED);
-    drop(cache);
-    known.get_or_init(|| learn(&key.0, &key.1, run)).clone()
+    LEARNT.get(&key, || learn(&key.0, &key.1, run))
 }
 
 /// Returns the plan without all that a serial run does not depend on.
@@ -84,7 +106,7 @@ fn serial_plan(plan: &Plan) -> Plan {
         run: RunPlan {
             idle_timeout: plan.run.idle_timeout.filter(|it| it.0 > SHARED_IDLE_TIMEOUT),
             timer_slack: plan.run.timer_slack,
-            tune_jvm: plan.run.tune_jvm,
+            tune_runtimes: plan.run.tune_runtimes,
             ..RunPlan::default()
         },
         historical_bugs: Default::default(),
@@ -102,6 +124,19 @@ fn serial_plan(plan: &Plan) -> Plan {
     }
     for group in plan.groups.values_mut() {
         (group.start, group.app.restart_after) = (Start::default(), Some(Span::from_millis(1_000)));
+    }
+    plan
+}
+
+/// Returns the plan of the run from which the start caches of a serial plan are made.
+fn training_plan(plan: &Plan) -> Plan {
+    let mut plan = plan.clone();
+    if plan.run.tune_runtimes == Some(true) {
+        let producers = plan.producers.values_mut().filter(|producer| !producer.is_program());
+        let requests = plan.callers.values_mut().map(|caller| &mut caller.requests);
+        for count in producers.map(|producer| &mut producer.records).chain(requests) {
+            *count = TRAINING_RECORDS.min(*count);
+        }
     }
     plan
 }
@@ -124,28 +159,31 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
     }
     let saved = |name| plan.contract.get(name).filter(|contract| contract.is_saved());
     let is_slow = names.iter().filter_map(saved).any(|contract| contract.slow);
-    let (mut all, mut archives) = (AllTerms::new(), Archives::wanted());
+    let trial = |plan: &Plan, is_second: bool, (silence, tail), caches: &StartCaches| {
+        let schedule = Schedule { order: order(plan, is_second), silence, tail };
+        tracing::debug!(records = schedule.order.len(), ?silence, "serial run");
+        let plan = Arc::new(with_one_member(plan, is_second, &schedule));
+        let start = is_second.then_some(LATER);
+        Arc::new(run(&plan, 1 + u64::from(is_second), schedule, start, caches.clone()))
+    };
+    let key = (training_plan(plan), is_slow);
+    let training = TRAININGS.get(&key, || {
+        let caches = StartCaches::wanted();
+        let first = trial(&key.0, false, PACES[usize::from(is_slow)], &caches);
+        Ok((first, caches.finish().map_err(|error| error.to_string())?))
+    });
+    let (training, caches) = match training {
+        Ok(training) => training,
+        Err(why) => return failed(why),
+    };
+    let mut all = AllTerms::new();
     for (slow, (silence, tail)) in [false, true].into_iter().zip(PACES).skip(is_slow.into()) {
-        let (silence, tail) = (Duration::from_secs(silence), Duration::from_secs(tail));
-        let trial = |is_second: bool, silence, archives: &Archives| {
-            tracing::debug!(inputs, ?silence, "serial run");
-            let schedule = Schedule { order: order(plan, is_second), silence, tail };
-            let plan = Arc::new(with_one_member(plan, is_second, &schedule));
-            run(
-                &plan,
-                1 + u64::from(is_second),
-                schedule,
-                is_second.then_some(LATER),
-                archives.clone(),
-            )
+        let first = match (&key.0, slow) == (plan, is_slow) {
+            true => Arc::clone(&training),
+            false => trial(plan, false, (silence, tail), &caches),
         };
-        let first = trial(false, silence, &archives);
-        archives = match archives.dump() {
-            Ok(dumped) => dumped,
-            Err(error) => return failed(error.to_string()),
-        };
-        let second = LazyCell::new(|| trial(true, silence.mul_f64(1.3), &archives));
-        let backlog = LazyCell::new(|| trial(false, Duration::ZERO, &archives));
+        let second = LazyCell::new(|| trial(plan, true, (silence.mul_f64(1.3), tail), &caches));
+        let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
         let mut is_inconclusive = false;
         for name in names {
             let read = |trial: &Trial| SerialRun::of(&trial.history, plan, name);
@@ -178,7 +216,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             break;
         }
     }
-    Learnt { terms: all, archives }
+    Learnt { terms: all, caches }
 }
 
 /// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.

@@ -322,10 +322,15 @@ impl Suspect<'_> {
         }
         self.progress.probes.with(self.node, |probe| {
             let is_disturbed = self.account.first_fault.is_some_and(|at| at <= first_failure);
+            let is_tuned = self.progress.plan.run.tune_runtimes == Some(true);
+            let tuning = match is_tuned && message.contains("signal") {
+                true => ". If its runtime has crashed, try --set run.tune-runtimes=false",
+                false => "",
+            };
             (!is_disturbed || !probe.has_connected).then(|| {
                 format!(
                     "it failed at its start{}: {message}. Check its command line and environment. It runs in the \
-                     directory of the scenario file, or without one in the current directory",
+                     directory of the scenario file, or without one in the current directory{tuning}",
                     unreachable(probe)
                 )
             })
