@@ -82,14 +82,14 @@ fn the_records_of_a_backlog_are_owed() {
 #[test]
 #[ignore = "needs Go"]
 fn a_member_that_never_works_again_stalls_although_another_takes_over() {
-    twins("gives-up-alive", "--only error", "✗ worker stalls in one process");
+    twins("gives-up-alive", "--only reset", "✗ worker stalls in one process");
 }
 
 #[test]
 #[ignore = "needs Go"]
 fn a_loss_does_not_hide_a_member_that_never_works_again() {
     let case = Case::new("skips-and-hangs");
-    for (options, hangs) in [("--only error", false), ("--only error --env BUG=yes", true)] {
+    for (options, hangs) in [("--only reset", false), ("--only reset --env BUG=yes", true)] {
         let report = case.check(options, &[1]);
         assert!(report.contains(LOSES), "{report}");
         assert_eq!(report.contains("✗ worker stalls in one process"), hangs, "{report}");

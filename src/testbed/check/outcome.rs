@@ -101,6 +101,8 @@ pub struct Outcome {
     pub(crate) unconfirmed: Option<Arc<Stage>>,
     /// The number of single faults that the options select.
     pub(crate) selected: usize,
+    /// The faults that they select only for other shards.
+    pub(crate) of_other_shards: SortedSet<Fault>,
     /// The digest of the trial without faults, once it has run.
     pub reference: Option<String>,
     pub(crate) flows: Flows,
@@ -186,6 +188,7 @@ impl Outcome {
             is_unfinished: true,
             unconfirmed: None,
             selected: 0,
+            of_other_shards: SortedSet::new(),
             reference: None,
             flows: Flows::default(),
             name: name.to_owned(),
@@ -395,15 +398,16 @@ impl Outcome {
         )
     }
 
-    /// True if these results decide the check although its time is up: it has run all planned rounds, it has failed, or it has
-    /// held under at least this percentage of the selected faults.
+    /// True if these results decide the check although its time is up: it has run all planned rounds, it has failed, it has
+    /// a question, or it has held under at least this percentage of the selected faults.
     pub fn is_decided(&self, min_coverage: Option<u8>) -> bool {
         let is_enough = |percent: u8| {
             100 * self.coverage.singles().tried >= usize::from(percent) * self.selected
         };
         let is_covered = self.status() == Status::Holds && min_coverage.is_some_and(is_enough);
         self.findings.iter().any(|finding| self.is_required(finding))
-            || (self.unconfirmed.is_none() && (!self.is_unfinished || is_covered))
+            || (self.unconfirmed.is_none()
+                && (!self.is_unfinished || is_covered || self.questions.is_open()))
     }
 
     /// Returns the worst result among the required claims. Only [`Status::Holds`] passes.
@@ -422,7 +426,8 @@ impl Outcome {
         let is_elsewhere = |symptom| {
             matches!(symptom, Symptom::Hang | Symptom::BlockedByNull)
                 || (symptom == Symptom::Blocked
-                    && (self.options.shard.count > 1 || !self.options.allows(Fault::Malformed)))
+                    && (self.of_other_shards.contains(&Fault::Malformed)
+                        || !self.options.allows(Fault::Malformed)))
         };
         let mut required = self
             .tallies

@@ -146,6 +146,21 @@ fn further_errors(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     all.collect()
 }
 
+/// Returns the rounds in which one member alone has sent or written what no trial without faults does, such as a dead letter.
+/// Members may get in each other's way there, for example by sharing a transactional id.
+pub(crate) fn with_new_writes(stage: &Stage, known: &[Point], singles: &[Tried]) -> Vec<Round> {
+    let mut seen = SortedSet::new();
+    let mut is_worth = |tried: &Tried| {
+        let writes = tried.points.iter().filter(|point| point.is_write || point.fits(Aim::Send));
+        let new = writes.filter(|point| known.iter().all(|other| other.kind != point.kind));
+        // A long round is repeated only for what no other has shown.
+        new.filter(|point| seen.insert(point.kind.clone()) || !tried.round().is_long()).count() > 0
+    };
+    let passed = singles.iter().filter(|tried| tried.has_fired && !tried.fails());
+    let alone = passed.filter(|tried| tried.round().is_alone(stage) && is_worth(tried));
+    alone.map(|tried| tried.round().clone()).collect()
+}
+
 /// True if a second fault can follow the round's.
 fn is_first_of_pair(round: &Round) -> bool {
     round.faults.len() == 1

@@ -61,6 +61,49 @@ impl Round {
         }
     }
 
+    /// True unless its faults are about how one member handles a record, a peer or a leader. A second one would
+    /// only repeat the first one's start and its idling, unless they lead to further writes (`planning::with_new_writes`).
+    fn needs_all_members(&self, stage: &Stage) -> bool {
+        use Fault::*;
+        let [Injection { fault, .. }] = self.faults[..] else { return true };
+        // The two copies of a record without a key may reach two members at once.
+        let mut producers = stage.plan.producers.values();
+        let may_race = fault == Duplicate && producers.any(|producer| producer.key.is_none());
+        may_race
+            || !matches!(
+                fault,
+                Error
+                    | Unavailable
+                    | Refuse
+                    | Flaky
+                    | Throttle
+                    | BulkItem
+                    | Reject
+                    | Malformed
+                    | Duplicate
+                    | LargeRecord
+                    | HotKey
+                    | Backlog
+                    | MissingKey
+                    | Tombstone
+                    | Offline
+                    | RejectRecords
+                    | LeaderMove
+                    | LeaderStop
+                    | LeaderCrash
+                    | LeaderIsolated
+                    | FollowersPaused
+                    | FollowersStop
+                    | BrokerDisk
+            )
+    }
+
+    /// True if a trial with only such rounds has spare members.
+    pub fn is_alone(&self, stage: &Stage) -> bool {
+        !self.needs_all_members(stage)
+            && stage.plan.groups.keys().any(|name| stage.works_alone(name))
+    }
+
     /// True if it changes the trial for good.
     fn is_last(&self) -> bool {
         self.load == Load::Whole
@@ -224,6 +267,11 @@ pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan
     if plan.run.end == End::Quiescent {
         plan.steps.push(step(Some(END), when(EventName::Quiescent, last.as_deref()), Action::Note));
     }
+    for (name, group) in &mut plan.groups {
+        if stage.works_alone(name) && !rounds.iter().any(|round| round.needs_all_members(stage)) {
+            group.spare_members = group.members.len() - 1;
+        }
+    }
     if rounds.iter().any(|it| it.setting() == Setting::Irregular) {
         plan.groups
             .values_mut()
@@ -259,16 +307,25 @@ pub(crate) fn packs(stage: &Stage, rounds: Vec<Round>, is_first: bool) -> Vec<Ve
     }
     let mut packs: Vec<Vec<Round>> = Vec::new();
     let most = capacity(&stage.plan);
+    // Only regular rounds are so many that it pays to divide them further.
+    let is_alone = |round: &Round| round.setting() == Setting::Regular && round.is_alone(stage);
     for round in rounds {
         let has_room = |(index, pack): &(usize, &mut Vec<Round>)| {
             // Results come at the end of a trial, and the first should come early.
             let most = if *index == 0 && is_first { most.min(RECORDS) } else { most };
             let all = || pack.iter().chain([&round]);
-            pack.iter().all(|it| it.setting() == round.setting() && !it.is_last())
-                // Most programs stop at a rejection, and the finding would have to be repeated alone.
-&& !matches!(round.fault(), Some(Fault::FirstKill | Fault::Reject | Fault::Transactions))
+            let is_alike = |other: &Round| {
+                other.setting() == round.setting() && is_alone(other) == is_alone(&round)
+            };
+            // Most programs stop at a rejection, and the finding would have to be repeated alone.
+            pack.iter().all(|other| is_alike(other) && !other.is_last())
+                && !matches!(
+                    round.fault(),
+                    Some(Fault::FirstKill | Fault::Reject | Fault::Transactions)
+                )
                 && all().filter(|it| it.is_long()).count() <= MAX_LONG
-                && stage.probe + stage.closing() + all().map(|it| it.records(stage)).sum::<u64>() <= most
+                && stage.probe + stage.closing() + all().map(|it| it.records(stage)).sum::<u64>()
+                    <= most
         };
         match packs.iter_mut().enumerate().find(has_room) {
             Some((_, pack)) => pack.push(round),

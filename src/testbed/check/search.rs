@@ -16,7 +16,7 @@ use crate::contracts::is_confirmed;
 use crate::error::CheckError;
 use crate::options::Options;
 use crate::outcome::Outcome;
-use crate::planning::{Corpus, early_commits, pairs, singles};
+use crate::planning::{Corpus, early_commits, pairs, singles, with_new_writes};
 use crate::reduce::reduce;
 use crate::reference::Reference;
 use crate::rounds::{Round, Setting, packs};
@@ -92,9 +92,13 @@ fn search(
     let stage = &Arc::clone(&reference.stage);
     let all = singles(stage, &reference.points);
     let mut outcome = Outcome::new(&reference, &all, options);
-    let allowed = all.into_iter().filter(|it| it.fault().is_some_and(|it| options.allows(it)));
-    let own: Vec<_> =
-        allowed.skip(options.shard.index as usize).step_by(options.shard.count as usize).collect();
+    let allowed = all.iter().filter(|it| it.fault().is_some_and(|it| options.allows(it)));
+    let own =
+        allowed.clone().skip(options.shard.index as usize).step_by(options.shard.count as usize);
+    let own: Vec<_> = own.cloned().collect();
+    let is_own = |fault: &Fault| own.iter().any(|round| round.fault() == Some(*fault));
+    outcome.of_other_shards =
+        allowed.filter_map(Round::fault).filter(|fault| !is_own(fault)).collect();
     if own.is_empty() {
         return Err(match options.shard.count {
             1 => CheckError::NoTarget,
@@ -120,6 +124,7 @@ fn search(
     search.announce(&tried);
     search.has_ended |= search.advance(0).is_break();
     tried.extend(search.singles(own, &mut outcome));
+    tried.extend(search.with_all_members(with_new_writes(stage, &reference.points, &tried)));
     let mut pairs = pairs(stage, &reference.points, &tried, options);
     let is_aimed = options.allows(Fault::Kill)
         && options.pairs > 0
@@ -201,6 +206,14 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             outcome.coverage.faults.entry(fault).or_default().tried += 1;
         }
         tried
+    }
+
+    fn with_all_members(&mut self, rounds: Vec<Round>) -> Vec<Tried> {
+        self.plan(rounds.len());
+        let stage = Arc::new(Stage { starts_all_members: true, ..Stage::clone(self.stage) });
+        let attempt =
+            |rounds| Attempt { stage: Arc::clone(&stage), rounds, seed: stage.plan.run.seed };
+        self.run(&Vec::from_iter(packs(&stage, rounds, false).into_iter().map(attempt)))
     }
 
     fn at_random(&mut self, mut corpus: Corpus, outcome: &mut Outcome) {

@@ -57,6 +57,8 @@ pub(crate) struct Stage {
     pub is_partitioned: bool,
     /// The groups that do not commit all their offsets even without faults.
     pub uncommitted: Vec<String>,
+    /// True if its trials have no spare members, whatever their faults.
+    pub starts_all_members: bool,
 }
 
 impl Stage {
@@ -78,6 +80,7 @@ impl Stage {
             poll_interval: Duration::ZERO,
             is_partitioned: false,
             uncommitted: Vec::new(),
+            starts_all_members: false,
         }
     }
 
@@ -122,6 +125,14 @@ impl Stage {
                 .iter()
                 .any(|it| it.replace("http://", "").contains(destination)),
         }
+    }
+
+    /// True if a group has several members, and its serial runs show that the first can do all of its work.
+    pub fn works_alone(&self, group: &str) -> bool {
+        self.plan.run.paced
+            && !self.starts_all_members
+            && self.plan.groups[group].members.len() > 1
+            && self.setup.contracts.get(group).is_some_and(|contract| contract.problem.is_none())
     }
 
     /// Returns the first simulated producer of a topic.
@@ -344,7 +355,10 @@ fn probe(plan: &Plan) -> (u64, Vec<String>) {
 pub(crate) fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
     let mut base = without_faults(plan);
     // The file may be a finding, whose rounds are replaced.
-    base.steps.retain(|_| plan.milestones() == 0);
+    if plan.milestones() > 0 {
+        base.steps.clear();
+        base.groups.values_mut().for_each(|group| group.spare_members = 0);
+    }
     base.steps.iter_mut().for_each(|step| step.say = None);
     // A former fault stays as a note only if another step waits for it.
     while let Some(unused) = base.steps.iter().position(|step| {

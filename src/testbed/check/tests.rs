@@ -2,7 +2,7 @@
 
 use std::{ops::ControlFlow, sync::Arc};
 
-use retrial_harness::report::{Conclusion, Severity, Status};
+use retrial_harness::report::{Conclusion, Severity, Status, Symptom};
 use retrial_hunt::Shard;
 use retrial_plan::Plan;
 use retrial_report::{Charset, Layout};
@@ -380,6 +380,30 @@ fn a_malformed_record_is_sent_verbatim_to_the_topic_that_has_the_work() {
     let outcome =
         checked(&two, &Options { malformed: Some("{oops}".into()), ..only(&[Fault::Malformed]) });
     assert!(text(&outcome).contains("first   a malformed record"), "{}", text(&outcome));
+}
+
+#[test]
+fn only_the_shards_without_the_malformed_record_pass_without_its_claim() {
+    let passes = |index| {
+        let (shard, malformed) = (Shard { index, count: 2 }, Some("oops".into()));
+        let options =
+            Options { shard, malformed, pairs: 0, ..only(&[Fault::Kill, Fault::Malformed]) };
+        let mut outcome = checked(&plan(COMMITS_LAST), &options);
+        outcome.findings.clear();
+        let blocked =
+            outcome.tallies.iter_mut().filter(|tally| tally.claim.symptom == Symptom::Blocked);
+        blocked.for_each(|tally| tally.held = 0);
+        outcome.status() == Status::Holds
+    };
+    assert_ne!(passes(0), passes(1));
+}
+
+#[test]
+fn a_spare_member_neither_starts_nor_keeps_a_trial_waiting() {
+    let trial = run_trial(&plan(&format!("spare-members = 1\n{COMMITS_LAST}")), None, 1);
+    let has_events = |member| trial.history.events.iter().any(|event| &*event.node == member);
+    assert!(has_events("billing/1") && !has_events("billing/2"));
+    assert!(trial.virtual_time < std::time::Duration::from_secs(60), "{:?}", trial.end);
 }
 
 #[test]

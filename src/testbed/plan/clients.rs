@@ -54,6 +54,17 @@ impl ProducerPlan {
     }
 }
 
+impl Plan {
+    /// True if this machine is one of the `spare-members` of its group.
+    pub fn is_spare(&self, machine: &str) -> bool {
+        let mut spare = self
+            .groups
+            .values()
+            .flat_map(|group| group.members.iter().rev().take(group.spare_members));
+        spare.any(|member| member == machine)
+    }
+}
+
 impl GroupPlan {
     /// Returns a member's settings: the group's, with `{i}` expanded to the member's number, overridden by its own.
     pub fn settings_of(&self, member: &str) -> ConfigMap {

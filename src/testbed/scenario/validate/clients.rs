@@ -159,6 +159,15 @@ impl Clients<'_> {
             }
         }
         self.start(name, &plan.start, at, found);
+        if plan.spare_members > 0 && plan.spare_members >= plan.members.len() {
+            let what = format!(
+                "`spare-members` must be less than the {} of `members`",
+                plan.members.len()
+            );
+            found
+                .add(at.value("spare-members"), what)
+                .help("to start none, write start = \"by-step\"");
+        }
         if programs::group(plan, self.plan, self.references, at, found) {
             return;
         }

@@ -11,7 +11,7 @@ use crate::problem::{Findings, Place};
 /// The keys that apply to a real program. All others configure a simulated client.
 pub(crate) const OF_PRODUCERS: [&str; 7] =
     ["program", "env", "grace-period", "unique", "topic", "start", "app"];
-pub(crate) const OF_GROUPS: [&str; 10] = [
+pub(crate) const OF_GROUPS: [&str; 11] = [
     "program",
     "env",
     "grace-period",
@@ -20,6 +20,7 @@ pub(crate) const OF_GROUPS: [&str; 10] = [
     "hostname",
     "topics",
     "members",
+    "spare-members",
     "start",
     "app",
 ];

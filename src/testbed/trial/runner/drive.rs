@@ -426,7 +426,8 @@ impl Driver {
         let deadline = Instant::default() + CLUSTER_STARTS_WITHIN;
         for (name, start, is_program) in producers.chain(groups).chain(readers).chain(callers) {
             let Start::At(at) = start else { continue };
-            let started = self.actors.machines(name);
+            let mut started = self.actors.machines(name);
+            started.retain(|node| !self.plan.is_spare(node));
             let machines = self.machines.clone();
             let progress = Arc::clone(&self.progress);
             let at = Instant::default() + at.0;

@@ -123,6 +123,7 @@ fn serial_plan(plan: &Plan) -> Plan {
         (producer.config, producer.app) = (ConfigMap::default(), Default::default());
     }
     for group in plan.groups.values_mut() {
+        group.spare_members = 0;
         (group.start, group.app.restart_after) = (Start::default(), Some(Span::from_millis(1_000)));
     }
     plan

@@ -164,7 +164,9 @@ impl Progress {
         let Plan { producers, groups, readers, .. } = &*self.plan;
         let now = machines.world.now();
         let waits = |node: &str, start: &Start| {
-            machines.status(node) == Some(Status::Waiting) && !matches!(start, Start::ByStep)
+            machines.status(node) == Some(Status::Waiting)
+                && !matches!(start, Start::ByStep)
+                && !self.plan.is_spare(node)
         };
         let producers = producers.iter().filter(move |(name, producer)| {
             // With paced input, a real producer is a relay that never exits.

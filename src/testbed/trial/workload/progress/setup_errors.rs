@@ -278,7 +278,9 @@ impl Suspect<'_> {
     /// True if no real program waits for its first start.
     fn all_started(&self) -> bool {
         let mut nodes = self.account.work.programs.keys();
-        nodes.all(|node| self.machines.status(node) != Some(Status::Waiting))
+        nodes.all(|node| {
+            self.machines.status(node) != Some(Status::Waiting) || self.progress.plan.is_spare(node)
+        })
     }
 
     /// Detects a running program that died of an unknown host, unless a fault came first or the plan expects a failure.
