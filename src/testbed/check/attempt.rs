@@ -85,6 +85,11 @@ impl Tried {
         all.collect()
     }
 
+    /// True if a required claim has no verdict.
+    pub fn is_undecided(&self) -> bool {
+        self.failures().iter().any(|(_, anomaly)| anomaly.is_none())
+    }
+
     /// True if it violated a required claim.
     pub fn fails(&self) -> bool {
         self.failures().iter().any(|it| it.1.is_some())

@@ -1,6 +1,8 @@
 //! Reduces a finding to the fewest rounds that show it, and measures how often they do.
 
-use crate::attempt::Attempt;
+use std::cell::Cell;
+
+use crate::attempt::{Attempt, Tried};
 use crate::claims::Judgement;
 use crate::outcome::{Finding, Rate};
 
@@ -21,6 +23,18 @@ pub(crate) fn reduce(finding: &Finding, is_required: bool) -> Finding {
         ..found.clone()
     };
     let (least, most) = if is_required { (SEEDS, MAX_SEEDS) } else { (1, 1) };
+    // A program with a long timer has no verdict if its trial waits less. That must not count as a seed that passes.
+    let needs_patience = Cell::new(false);
+    let repeat = |attempt: Attempt, is_hurried: bool| {
+        let is_hurried = is_hurried && !needs_patience.get();
+        let rounds = attempt.run(is_hurried);
+        let again = shown_by(finding, &attempt, &rounds);
+        if again.is_none() && is_hurried && is_required && rounds.iter().any(Tried::is_undecided) {
+            needs_patience.set(true);
+            return shown_by(finding, &attempt, &attempt.run(false));
+        }
+        again
+    };
     let mut rate = Rate::default();
     while rate.trials < least || (rate.failures < 2 && rate.trials < most) {
         let alone = last(1, found.seed.wrapping_add(rate.trials));
@@ -28,7 +42,7 @@ pub(crate) fn reduce(finding: &Finding, is_required: bool) -> Finding {
         let again = if is_known {
             Some(finding.clone())
         } else {
-            repeat(finding, alone, !is_required || rate.failures > 0)
+            repeat(alone, !is_required || rate.failures > 0)
         };
         rate.trials += 1;
         rate.failures += u64::from(again.is_some());
@@ -45,24 +59,19 @@ pub(crate) fn reduce(finding: &Finding, is_required: bool) -> Finding {
         best = alone
             .chain(longer)
             .filter(|_| is_required)
-            .find_map(|it| repeat(finding, it, false))
+            .find_map(|it| repeat(it, false))
             .unwrap_or(best);
         let others = (1..least).filter_map(|it| {
-            repeat(
-                finding,
-                Attempt { seed: found.seed.wrapping_add(it), ..best.attempt.clone() },
-                true,
-            )
+            repeat(Attempt { seed: found.seed.wrapping_add(it), ..best.attempt.clone() }, true)
         });
         rate = Rate { failures: 1 + others.count() as u64, trials: least };
     }
     Finding { rate, ..best }
 }
 
-/// Returns the finding as another trial shows it; `None` if that does not violate its claim.
-fn repeat(finding: &Finding, attempt: Attempt, is_hurried: bool) -> Option<Finding> {
-    let mut rounds = attempt.run(is_hurried).into_iter();
-    rounds.find_map(|tried| {
+/// Returns the finding as the rounds of another trial show it; `None` if those do not violate its claim.
+fn shown_by(finding: &Finding, attempt: &Attempt, rounds: &[Tried]) -> Option<Finding> {
+    rounds.iter().find_map(|tried| {
         let Judgement::Violated(finds) = tried.judgements.get(finding.claim?)? else { return None };
         let (find, advice) = finds
             .iter()
