@@ -349,3 +349,38 @@ fn no_result_has_a_secret_and_the_printed_command_repeats_the_finding() {
     // A trace shortens the data of system calls, which may leave the first few characters.
     assert!((1..=5).all(|it| !all.contains(&format!("made-up-{it}{it}{it}{it}"))));
 }
+
+#[test]
+#[ignore = "needs Python"]
+fn a_program_that_reports_an_error_for_every_sample_does_not_pass_unasked() {
+    let flags = ["--env=MODE=complains", "--value", SAMPLE, "--only=reset", "--pairs=0"];
+    let report = Project::new(&[CONSUMER]).check(1, &flags);
+    assert_has(&report, &["input without errors is not tested: the program prints an error"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn the_failure_rate_of_a_stall_counts_the_seeds_on_which_a_long_timer_is_pending() {
+    let flags = ["--env=MODE=quits", "--value", SAMPLE, "--only=error", "--fail-fast"];
+    assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["stalls", "fails on 4 of 4 seeds"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn the_heartbeats_to_a_service_registry_are_no_work() {
+    let sample = r#"--value={"order_id": "ORD-10482"}"#;
+    let flags = ["--env=MODE=calls", "--env=REGISTRY=1", sample, "--only=terminate", "--pairs=0"];
+    assert_has(
+        &Project::new(&[CONSUMER]).check(0, &flags),
+        &["best effort (written at the start or by a timer)"],
+    );
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_error_path_that_writes_is_tried_with_all_members() {
+    let sample = r#"--value={"order_id": "ORD-10482"}"#;
+    let permit = "--set=contract.shipping.permit.'topic unshipped'.reason='on call replays them'";
+    let flags = ["--env=MODE=parks", sample, permit, "--only=throttle", "--pairs=0", "--fail-fast"];
+    assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["✗ shipping loses work"]);
+}

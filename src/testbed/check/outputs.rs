@@ -3,7 +3,7 @@
 use retrial_attribution::hint;
 use retrial_checker::Trial;
 use retrial_history::{Change, Medium, Output, ProgramEvent, Standing};
-use retrial_plan::{Plan, Untested, longest_match, matches_pattern};
+use retrial_plan::{Plan, Untested, longest_match, matches_masked, matches_pattern};
 use retrial_trial::Observations;
 use retrial_types::SortedMap;
 
@@ -78,14 +78,21 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
     all
 }
 
-/// True if a trial has an output that no contract provides for. A fault may have caused that, or else a rare record.
+/// True if a trial may have an output that no contract provides for. A fault may have caused that, or else a rare record.
 pub(crate) fn is_surprising(trial: &Trial) -> bool {
     let contracts = || trial.history.setup.contracts.values();
     trial.history.events.iter().any(|event| match event.kind.program() {
         Some(ProgramEvent::Output(output)) => {
             let name = &*output.destination;
             let is_known = contracts().any(|setup| {
-                setup.select(Some(name)).next().is_some()
+                // Where not every write is owed or reported, that of a rare record would go unnoticed.
+                let is_lenient = setup
+                    .contract
+                    .background
+                    .iter()
+                    .chain(setup.contract.ask.keys())
+                    .any(|written| matches_masked(written, name));
+                (setup.select(Some(name)).next().is_some() && !is_lenient)
                     || setup.contract.waiver(name).is_some()
                     || longest_match(&setup.contract.permit, name).is_some()
             });

@@ -288,6 +288,9 @@ impl<'p> Draft<'p> {
             );
             all.push(of_input("of further samples", &why, false));
         }
+        // What it does about a rejected record looks like work, such as a notification with the record's id.
+        let errs = "the program prints an error for every sample, so a check may test only how it rejects them";
+        all.extend(input.always_errs().then(|| of_input("without errors", errs, false)));
         let rejected =
             input.chains.iter().enumerate().filter(|(index, _)| input.is_rejected(*index));
         all.extend(rejected.map(|(_, chain)| {

@@ -56,15 +56,31 @@ fn words(text: &str) -> impl Iterator<Item = String> {
 }
 
 pub(super) fn is_error(line: &str) -> bool {
+    is_error_beside(line, &SortedSet::new())
+}
+
+/// True if a line reports an error by other words than these, which a program may have copied from its input.
+fn is_error_beside(line: &str, copied: &SortedSet<String>) -> bool {
     let text = line.to_lowercase();
-    let mut words = text.split(|it: char| !it.is_alphanumeric());
+    let is_separator = |character: char| !character.is_alphanumeric();
+    let mut words = text.split(is_separator).filter(|word| {
+        ["fatal", "panic", "failed", "invalid", "cannot", "unable", "err"].contains(word)
+            || word.ends_with("error")
+            || word.ends_with("exception")
+    });
+    // A success may be reported as `"failed": 0` or `err=<nil>`, but `KeyError: 0` is an error.
+    let is_denied = |word: &str| {
+        let rest = &text[word.as_ptr().addr() - text.as_ptr().addr() + word.len()..];
+        let value = rest.strip_prefix("\":").or(rest.strip_prefix('=')).map(str::trim_start);
+        value.is_some_and(|value| {
+            let first =
+                value.trim_start_matches('<').split(is_separator).next().unwrap_or_default();
+            value.starts_with("\"\"") || ["0", "nil", "null", "none", "false"].contains(&first)
+        })
+    };
     !line.starts_with([' ', '\t'])
         && !line.contains("DEBUG")
-        && words.any(|it| {
-            ["fatal", "panic", "failed", "invalid", "cannot", "unable", "err"].contains(&it)
-                || it.ends_with("error")
-                || it.ends_with("exception")
-        })
+        && words.any(|word| !is_denied(word) && !copied.contains(word))
 }
 
 fn has_word(output: &Output, word: &str) -> bool {
@@ -142,6 +158,10 @@ impl Input {
         let mut all: SortedMap<Id, Effects> =
             probes.iter().map(|it| (it.id, Effects::default())).collect();
         let ids: Vec<_> = self.chains.iter().map(Chain::ids).collect();
+        let own = self.chains.iter().map(|chain| {
+            chain.samples.iter().flat_map(Sample::texts).flat_map(|text| words(text)).collect()
+        });
+        let own: Vec<SortedSet<_>> = own.collect();
         let (mut last_work, mut failure) = (None, None);
         for event in &trial.history.events {
             let Some(current) = probes.iter().rposition(|it| it.at * SECOND <= event.at) else {
@@ -152,7 +172,7 @@ impl Input {
                 break;
             }
             if let Some(ProgramEvent::Printed { line }) = event.kind.program()
-                && is_error(line)
+                && is_error_beside(line, &own[probes[current].id.0])
                 && !trial.plan.has_sink_at(&event.node)
             {
                 all.entry(probes[current].id)
@@ -170,12 +190,7 @@ impl Input {
                 (0..=current).filter(|it| self.is_named(probes[*it].id, output)).collect();
             for &index in if named.is_empty() { std::slice::from_ref(&current) } else { &named } {
                 let effects = all.entry(probes[index].id).or_default();
-                let own: SortedSet<_> = self.chains[probes[index].id.0]
-                    .samples
-                    .iter()
-                    .flat_map(Sample::texts)
-                    .flat_map(|it| words(it))
-                    .collect();
+                let own = &own[probes[index].id.0];
                 let fields = output.content.fields.iter().filter(|it| !it.is_incidental);
                 let new = fields.flat_map(|it| words(&it.value)).filter(|it| !own.contains(it));
                 effects.words.extend(new.map(|it| (output.destination.clone(), it)));
@@ -288,9 +303,18 @@ impl Input {
 
     /// Returns an error that the program prints both for a sample and for its best variant.
     pub fn lasting_error(&self) -> Option<&String> {
-        self.originals()
-            .zip(0..)
-            .find_map(|((_, it), chain)| it.error.as_ref().and(self.best(chain)?.1.error.as_ref()))
+        (0..self.chains.len()).find_map(|chain| self.lasting_error_of(chain))
+    }
+
+    fn lasting_error_of(&self, chain: usize) -> Option<&String> {
+        self.tried.get(&(chain, None))?.error.as_ref().and(self.best(chain)?.1.error.as_ref())
+    }
+
+    /// True if the program prints such an error for every sample that it has accepted.
+    pub fn always_errs(&self) -> bool {
+        let mut accepted = (0..self.chains.len()).filter(|chain| self.best(*chain).is_some());
+        self.lasting_error().is_some()
+            && accepted.all(|chain| self.lasting_error_of(chain).is_some())
     }
 
     /// Returns the destinations of the work of all probes.
@@ -322,5 +346,19 @@ impl Input {
             }
         }
         producers
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_a_count_of_no_failures_nor_a_copy_of_the_input_is_an_error() {
+        assert!(!is_error(r#"{"event": "sent", "documents_failed": 0, "err": null}"#));
+        assert!(is_error(r#"{"event": "sent", "documents_failed": 2, "err": null}"#));
+        assert!(!is_error(r#"charged error="" err=<nil>"#));
+        assert!(is_error("KeyError: 0") && is_error("java.lang.NullPointerException: null"));
+        assert!(!is_error_beside("charged payment.failed", &words("payment.failed").collect()));
     }
 }
