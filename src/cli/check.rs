@@ -33,7 +33,7 @@ use super::{
     streams::{Destination, Streams},
     sweep::threads,
     variables::Given,
-    worker::{Limits, Update, Updates},
+    worker::{Estimate, Limits, Update, Updates},
 };
 
 /// The file that a failed discovery leaves, and its first line.
@@ -70,7 +70,12 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         Destination::Process => Interrupt::listen(&[SignalKind::terminate()]),
         Destination::Buffers => Interrupt::default(),
     };
-    let limits = Limits { interrupt, began, budget: args.budget.map(|budget| budget.0) };
+    let limits = Limits {
+        interrupt,
+        began,
+        budget: args.budget.map(|budget| budget.0),
+        trial_time: Default::default(),
+    };
     if args.write.is_some() || args.update {
         // There are no results that a signal would have to wait for.
         limits.interrupt.finish();
@@ -123,12 +128,13 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
 
 /// Describes the shard that runs here; `None` if the check is not split. `scenario` has references in place of secrets.
 fn shard(scenario: &str, seed: u64, options: &Options) -> Option<Shard> {
-    let retrial_hunt::Shard { index, count } = options.shard;
+    let retrial_hunt::Shard { index, count } =
+        Some(options.shard).filter(|shard| shard.count > 1)?;
     let shared =
         Options { shard: retrial_hunt::Shard { index: 0, count }, threads: 1, ..options.clone() };
     let hash =
         xxh3_64(format!("{} {seed} {shared:?} {scenario}", env!("CARGO_PKG_VERSION")).as_bytes());
-    (count > 1).then(|| Shard { index, count, check: format!("{hash:016x}"), reference: None })
+    Some(Shard { index, count, check: format!("{hash:016x}"), reference: None })
 }
 
 /// Merges the reports of shards.
@@ -332,7 +338,9 @@ fn infer_scenario(
             .collect(),
         is_to_be_saved: args.write.is_some(),
     };
-    let phase = move |updates: Updates| discover(&program, &mut |what| _ = updates.status(what));
+    let phase = move |updates: Updates| {
+        discover(&program, &mut |what, trials| _ = updates.status(what, Estimate::Trials(trials)))
+    };
     let Some(found) = limits.run(streams, phase, |_, _| String::new()) else { return Ok(None) };
     let found = found.map_err(anyhow::Error::msg)?;
     secrets::add(&found.variables, &found.text);
@@ -399,12 +407,15 @@ impl Session<'_> {
     ) -> Result<Outcome, CheckError> {
         let mut so_far = Outcome::unstarted(&plan.name, plan.run.seed, &options);
         let mut shown = BTreeSet::new();
-        let on_results = |outcome: Outcome, streams: &Streams| {
+        let unstarted = so_far.clone();
+        let on_results = |outcome: Option<Outcome>, streams: &Streams| {
+            let Some(outcome) = outcome else {
+                // This removes the files of their findings.
+                let _ = self.save(&unstarted, &mut self.report(&unstarted, true), &[], streams);
+                (so_far, shown) = (unstarted.clone(), BTreeSet::new());
+                return "    Longer serial runs show more than the first ones, so the results so far are void. The check begins again.\n".into();
+            };
             let (mut report, mut text) = (self.report(&outcome, true), String::new());
-            if outcome.reference.is_none() {
-                shown.clear();
-                text += "    Longer serial runs show more than the first ones, so the results so far are void. The check begins again.\n";
-            }
             let is_new = |index: &usize| {
                 shown.insert((
                     report.findings[*index].severity,
@@ -424,7 +435,9 @@ impl Session<'_> {
             secrets::mask(&text).into_owned()
         };
         let time = self.args.time.unwrap_or_default().0;
-        let phase = move |updates| retrial_check::check(&plan, &options, reporter(updates, time));
+        let phase = move |updates| {
+            retrial_check::check(&plan, &options, reporter(updates, time, options.threads))
+        };
         self.limits.run(streams, phase, on_results).unwrap_or(Ok(so_far))
     }
 
@@ -490,23 +503,41 @@ impl Session<'_> {
 
 /// Returns the callback of a search, which goes on at random until it has taken this time.
 #[allow(clippy::disallowed_methods, reason = "wall-clock time, only for --for and for progress")]
-fn reporter(updates: Updates, time: Duration) -> impl FnMut(Progress) -> ControlFlow<()> {
+fn reporter(
+    updates: Updates,
+    time: Duration,
+    threads: usize,
+) -> impl FnMut(Progress) -> ControlFlow<()> {
+    /// What reducing a finding costs, in trials of one member without faults. A round costs about one.
+    const REDUCTION: usize = 6;
     let (began, mut first_round) = (Instant::now(), None);
+    let roughly = move |trials: usize| Estimate::Roughly(trials.div_ceil(threads) as u32);
     move |progress| match progress {
         Progress::Random(_) if began.elapsed() >= time => ControlFlow::Break(()),
         Progress::Random(done) => {
-            updates.send(Update::Status(format!("{done} random rounds"), began.checked_add(time)))
+            let end = began.checked_add(time).map(Estimate::At);
+            updates.send(Update::Status(format!("{done} random rounds"), end))
         }
         Progress::Planned(done, all) => {
             let since = *first_round.get_or_insert_with(Instant::now);
-            let end = (done > 0).then(|| since + since.elapsed().mul_f64(all as f64 / done as f64));
-            updates.send(Update::Status(format!("{done} of {all} rounds"), end))
+            let estimate = match done {
+                0 => roughly(all),
+                _ => Estimate::At(since + since.elapsed().mul_f64(all as f64 / done as f64)),
+            };
+            updates.status(&format!("{done} of {all} rounds"), estimate)
         }
         Progress::Reducing(done, all) => {
-            updates.status(&format!("reducing finding {done} of {all}"))
+            let left = (REDUCTION * all.saturating_sub(done)).div_ceil(threads) + REDUCTION;
+            updates.status(
+                &format!("reducing finding {done} of {all}"),
+                Estimate::Roughly(left as u32),
+            )
         }
-        Progress::Doing(what) => updates.status(what),
-        Progress::Results(outcome) => updates.send(Update::Results(Box::new(outcome.clone()))),
+        Progress::Doing(what, trials) => updates.status(what, Estimate::Trials(trials)),
+        Progress::Results(outcome) => {
+            updates.send(Update::Results(Some(Box::new(outcome.clone()))))
+        }
+        Progress::Restarting => updates.send(Update::Results(None)),
     }
 }
 
@@ -552,7 +583,10 @@ fn save_report(
 
 /// Repeats the trials of findings, for the page.
 fn page_runs(plans: &[Arc<Plan>], threads: usize, updates: &Updates) -> Vec<RecordedRun> {
-    let _ = updates.status("repeating the findings for the page");
+    let _ = updates.status(
+        "repeating the findings for the page",
+        Estimate::Roughly(2 * plans.len().div_ceil(threads) as u32),
+    );
     let runs = Lock::new(BTreeMap::new());
     let run = |(index, plan): &(usize, &Arc<Plan>)| {
         let run = run_one(plan, None, plan.run.seed);

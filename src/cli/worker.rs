@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "wall-clock time and a thread, outside any trial")]
 
 use std::{
+    cell::Cell,
     ops::ControlFlow,
     sync::mpsc::{self, RecvTimeoutError, Sender},
     thread,
@@ -22,13 +23,26 @@ pub(super) struct Limits {
     pub interrupt: Interrupt,
     pub began: Instant,
     pub budget: Option<Duration>,
+    /// What a trial of one member without faults has last taken.
+    pub trial_time: Cell<Option<Duration>>,
+}
+
+/// When an activity expects to be done.
+#[derive(Clone, Copy)]
+pub(super) enum Estimate {
+    At(Instant),
+    /// After the time of this many trials of one member without faults.
+    Trials(u32),
+    /// The same, but too roughly to learn that time from it.
+    Roughly(u32),
 }
 
 /// What a phase tells the main thread.
 pub(super) enum Update {
-    /// What it is doing, with the time at which it expects to be done.
-    Status(String, Option<Instant>),
-    Results(Box<Outcome>),
+    /// What it is doing.
+    Status(String, Option<Estimate>),
+    /// Its results so far; `None` if the earlier ones are void.
+    Results(Option<Box<Outcome>>),
 }
 
 /// The end of a channel on which a phase sends those.
@@ -40,8 +54,8 @@ impl Updates {
         self.0.send(update).map_or(ControlFlow::Break(()), ControlFlow::Continue)
     }
 
-    pub fn status(&self, text: &str) -> ControlFlow<()> {
-        self.send(Update::Status(text.to_owned(), None))
+    pub fn status(&self, text: &str, estimate: Estimate) -> ControlFlow<()> {
+        self.send(Update::Status(text.to_owned(), Some(estimate)))
     }
 }
 
@@ -57,39 +71,90 @@ impl Limits {
         &self,
         streams: &mut Streams,
         phase: impl FnOnce(Updates) -> T + Send + 'static,
-        mut on_results: impl FnMut(Outcome, &Streams) -> String,
+        mut on_results: impl FnMut(Option<Outcome>, &Streams) -> String,
     ) -> Option<T> {
         if self.is_reached() {
             return None;
         }
         let (sender, updates) = mpsc::channel();
         let worker = thread::spawn(move || phase(Updates(sender)));
-        let (mut line, mut status) = (LiveLine::new(streams), (String::new(), None));
+        let (mut line, mut status) = (LiveLine::new(streams), Status::new(String::new(), None));
         let is_done = loop {
             let update = updates.recv_timeout(POLL_INTERVAL);
             match update {
                 // A signal to the whole process group may have disturbed the trial that this is about.
                 _ if self.is_reached() => break false,
-                Ok(Update::Status(text, end)) => status = (text, end),
+                Ok(Update::Status(text, _)) if text == status.text => {}
+                Ok(Update::Status(text, estimate)) => {
+                    self.learn(&std::mem::replace(&mut status, Status::new(text, estimate)))
+                }
                 Ok(Update::Results(outcome)) => {
-                    on_results(*outcome, streams)
+                    on_results(outcome.map(|boxed| *boxed), streams)
                         .lines()
                         .for_each(|text| line.print(streams.err, text));
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => break true,
             }
-            line.show(streams.err, || self.describe(&status.0, status.1));
+            line.show(streams.err, || self.describe(&status));
         };
         line.finish();
+        self.learn(&status);
         is_done.then(|| worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     }
 
+    /// Notes how long an activity that has ended took for each trial.
+    fn learn(&self, status: &Status) {
+        let time = status.since.elapsed();
+        // One whose results were cached takes no time.
+        if let Some(Estimate::Trials(trials)) = status.estimate.filter(|_| time > POLL_INTERVAL) {
+            self.trial_time.set(time.checked_div(trials));
+        }
+    }
+
     /// Returns `[1:05] 13 of 57 rounds, about 2:30 left`.
-    fn describe(&self, status: &str, end: Option<Instant>) -> String {
+    fn describe(&self, Status { text, since, estimate }: &Status) -> String {
         let clock = |time: Duration| format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60);
+        let end = estimate.and_then(|estimate| match estimate {
+            Estimate::At(end) => Some(end),
+            Estimate::Trials(trials) | Estimate::Roughly(trials) => {
+                since.checked_add(self.trial_time.get()?.checked_mul(trials)?)
+            }
+        });
         let left = end.and_then(|end| end.checked_duration_since(Instant::now()));
         let left = left.map(|left| format!(", about {} left", clock(left))).unwrap_or_default();
-        format!("[{}] {status}{left}", clock(self.began.elapsed()))
+        format!("[{}] {text}{left}", clock(self.began.elapsed()))
+    }
+}
+
+/// The current activity of a phase.
+struct Status {
+    text: String,
+    since: Instant,
+    estimate: Option<Estimate>,
+}
+
+impl Status {
+    fn new(text: String, estimate: Option<Estimate>) -> Self {
+        Status { text, since: Instant::now(), estimate }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_activity_is_estimated_from_the_trials_before_it() {
+        let (interrupt, trial_time) = Default::default();
+        let limits = Limits { interrupt, began: Instant::now(), budget: None, trial_time };
+        let status = |estimate| Status::new("working".into(), Some(estimate));
+        assert!(limits.describe(&status(Estimate::Trials(3))).ends_with("] working"));
+        let since = Instant::now() - Duration::from_secs(2);
+        limits.learn(&Status { since, ..status(Estimate::Roughly(2)) });
+        assert_eq!(limits.trial_time.get(), None);
+        limits.learn(&Status { since, ..status(Estimate::Trials(2)) });
+        assert!(limits.trial_time.get() >= Some(Duration::from_secs(1)));
+        assert!(limits.describe(&status(Estimate::Roughly(6_000))).contains("] working, about "));
     }
 }

@@ -11,7 +11,7 @@ use retrial_report::count;
 use crate::{
     coverage::OF_OTHER_SHARDS,
     matrix::IN_OTHER_SHARDS,
-    report::{NO_KILL, NOT_KILLED, headline_suffix},
+    report::{BUDGET_SPENT, NO_KILL, NOT_KILLED, headline_suffix},
     space::Fault,
 };
 
@@ -82,7 +82,11 @@ pub fn merge(mut reports: Vec<(String, CheckReport)>) -> Result<CheckReport, Mer
     merged.result = ended(Conclusion::Fail)
         .or(ended(Conclusion::Interrupted))
         .map_or(Conclusion::Pass, |report| report.result);
-    merged.headline = headline(&merged, ended(merged.result).expect("some shard has that result"));
+    let unfinished = all
+        .iter()
+        .find(|report| report.result == merged.result && report.headline.contains(BUDGET_SPENT));
+    merged.headline =
+        headline(&merged, unfinished.or(ended(merged.result)).expect("some shard has that result"));
     Ok(merged)
 }
 
@@ -270,6 +274,9 @@ fn headline(merged: &CheckReport, worst: &CheckReport) -> String {
         (Conclusion::Fail, Some(failure)) => failure.title.clone(),
         (Conclusion::Fail, None) => return worst.headline.clone(),
         (Conclusion::Interrupted, _) => format!("after {tried}"),
+        (Conclusion::Pass, _) if worst.headline.contains(BUDGET_SPENT) => {
+            format!("no new finding under {tried}{BUDGET_SPENT}")
+        }
         (Conclusion::Pass, _) if has(Severity::Accepted).is_some() => {
             format!("no new finding under {tried}")
         }

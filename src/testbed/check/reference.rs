@@ -34,15 +34,26 @@ pub(crate) struct Reference {
 }
 
 impl Reference {
+    /// `doing` is told of each activity, with its number of trials.
+    ///
     /// # Errors
     /// Fails if the trial cannot be judged.
-    pub fn of(plan: &Plan, options: &Options, serial: Serial) -> Result<Reference, CheckError> {
+    pub fn of(
+        plan: &Plan,
+        options: &Options,
+        serial: Serial,
+        doing: &mut dyn FnMut(&'static str, u32),
+    ) -> Result<Reference, CheckError> {
+        let is_saved =
+            !plan.contract.is_empty() && plan.contract.values().all(|contract| contract.is_saved());
+        doing("making serial runs", if is_saved { 1 } else { 2 });
         let mut plan = with_outputs(plan, options)?;
         plan.run.paced = false;
         let mut failures = Vec::new();
         let stage = in_rounds(&plan, options, serial);
         stage.iter().try_for_each(Stage::require_no_breach)?;
         let in_rounds = stage.and_then(|stage| {
+            doing("running without faults", 2);
             let mut reference = Self::run(stage, &[Load::Trickle, Load::Burst], options)
                 .or(Err("a trial in rounds cannot be judged"))?;
             if reference.tried.iter().any(|it| it.is_unsettled) {
@@ -52,6 +63,7 @@ impl Reference {
             Ok(reference)
         });
         in_rounds.or_else(|why| {
+            doing("running without faults, with the input of the scenario", 4);
             let mut reference = Self::run(Stage::new(&plan, options), &[Load::Trickle], options)?;
             // The claims on single outputs come last, and may differ between the two.
             let shared = reference.stage.claims.iter().take_while(|it| !it.is_detail()).count();

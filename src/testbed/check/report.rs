@@ -17,6 +17,9 @@ use crate::space::{Fault, add_condition, condition};
 pub(crate) const NO_KILL: &str = "no duplicate, but SIGKILL was not tried";
 pub(crate) const NOT_KILLED: &str = ", none of them with SIGKILL";
 
+/// What limits a pass if planned rounds are left.
+pub(crate) const BUDGET_SPENT: &str = ", when the budget was spent";
+
 /// Returns a sentence about each program under test: what it reads, and what counts as its work.
 pub fn describe(plan: &Plan) -> String {
     let mut text = String::new();
@@ -138,7 +141,7 @@ impl Outcome {
             (Conclusion::Interrupted, Some(title)) => format!("after {tried}: {title}"),
             (_, Some(title)) => title,
             (Conclusion::Pass, _) if self.is_unfinished => {
-                format!("no new finding under {tried}, when the budget was spent")
+                format!("no new finding under {tried}{BUDGET_SPENT}")
             }
             (Conclusion::Pass, _) if accepted > 0 => format!("no new finding under {tried}"),
             (Conclusion::Pass, _) => format!("all required claims held under {tried}"),

@@ -31,8 +31,10 @@ const GENERATION: usize = 96;
 pub enum Progress<'p> {
     /// It has these results so far. Their order depends on the threads, and their findings may not be reduced yet.
     Results(&'p Outcome),
-    /// It does this, for an unknown time.
-    Doing(&'static str),
+    /// Those are void, and it begins again with longer serial runs.
+    Restarting,
+    /// It does this, which takes about this many trials of one member without faults.
+    Doing(&'static str, u32),
     /// It has run this many of the rounds that are planned so far.
     Planned(usize, usize),
     /// It has run those, and this many random ones. It goes on until it is stopped.
@@ -65,13 +67,14 @@ pub fn check(
     let Some(stage) = doubted.filter(|stage| stage.has_brief_serial_runs()) else {
         return Ok(outcome);
     };
-    if progress(Progress::Doing("making longer serial runs, to confirm the contract")).is_break() {
+    if progress(Progress::Doing("making longer serial runs, to confirm the contract", 4)).is_break()
+    {
         return Ok(outcome);
     } else if is_confirmed(stage, options) {
         outcome.unconfirmed = None;
         return Ok(outcome);
     }
-    let _ = progress(Progress::Results(&Outcome::unstarted(&plan.name, plan.run.seed, options)));
+    let _ = progress(Progress::Restarting);
     search(plan, options, Serial::Full, &mut progress)
 }
 
@@ -82,8 +85,8 @@ fn search(
     mut progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, CheckError> {
     // Whether to go on is asked again after each trial.
-    let _ = progress(Progress::Doing("running without faults"));
-    let reference = match Reference::of(plan, options, serial) {
+    let mut doing = |what, trials| _ = progress(Progress::Doing(what, trials));
+    let reference = match Reference::of(plan, options, serial, &mut doing) {
         Err(CheckError::Breach { of, breach }) => {
             return Ok(Outcome { breach: Some((of, breach)), ..Outcome::empty(plan, options) });
         }

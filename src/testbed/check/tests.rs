@@ -338,7 +338,7 @@ fn every_fault_at_every_point_is_a_valid_scenario_even_among_namesakes() {
     let text = to_toml(&plan(TRANSACTIONAL));
     for text in [text.replace("orders", "billing").replace("invoices", "shop"), text] {
         let Reference { stage, points, .. } =
-            Reference::of(&load(&text), &options(), Serial::Brief).unwrap();
+            Reference::of(&load(&text), &options(), Serial::Brief, &mut |_, _| {}).unwrap();
         let rounds = singles(&stage, &points);
         for round in rounds.chunks(1) {
             let faulty = plan_of(&stage, round, false);

@@ -78,11 +78,14 @@ pub struct Discovered {
     pub failure: Option<String>,
 }
 
-/// Finds the scenario of a program. `progress` is told of each trial.
+/// Finds the scenario of a program. `progress` is told of each activity, and about how many trials of one member it takes.
 ///
 /// # Errors
 /// Fails if one of the owner's files cannot be read.
-pub fn discover(program: &Program, progress: &mut dyn FnMut(&str)) -> Result<Discovered, String> {
+pub fn discover(
+    program: &Program,
+    progress: &mut dyn FnMut(&str, u32),
+) -> Result<Discovered, String> {
     let mut search = Search { draft: Draft::new(program)?, trials: 0, progress };
     let failure = search.complete().err().map(|it| it.to_string());
     let draft = &search.draft;
@@ -105,7 +108,7 @@ pub fn discover(program: &Program, progress: &mut dyn FnMut(&str)) -> Result<Dis
 struct Search<'s> {
     draft: Draft<'s>,
     trials: usize,
-    progress: &'s mut dyn FnMut(&str),
+    progress: &'s mut dyn FnMut(&str, u32),
 }
 
 impl Search<'_> {
@@ -129,7 +132,7 @@ impl Search<'_> {
             self.draft.drop_unread_partitions(&trial);
         }
         self.fail_peers()?;
-        (self.progress)("making serial runs");
+        (self.progress)("making serial runs", 3);
         if self.draft.alone.is_none() && has_local_state(&self.draft)? {
             self.draft.alone = Some("it keeps an aggregate on its own disk");
         }
@@ -274,7 +277,8 @@ impl Search<'_> {
         } else {
             format!(", with {}", found.join(" and "))
         };
-        (self.progress)(&format!("discovery, trial {}: {activity}{found}", self.trials));
+        let cost = if purpose == Purpose::Failures { 2 } else { 1 };
+        (self.progress)(&format!("discovery, trial {}: {activity}{found}", self.trials), cost);
         let mut plan = load(draft, purpose)?;
         economise(&mut plan);
         plan.run.discovery = Some(draft.peers.discovery.clone());
