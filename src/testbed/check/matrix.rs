@@ -39,6 +39,7 @@ impl Outcome {
             _ => ("Pairs".to_owned(), own),
         };
         let untried = match faults[..] {
+            _ if self.reference.is_none() => Some("the check has ended before it"),
             _ if planned == 0 => Some("it has no target in these programs"),
             _ if tried > 0 && self.ignores_repeats(faults) => {
                 Some("only --expect exactly-once judges whether it is applied twice")

@@ -109,7 +109,10 @@ impl Screen {
         for rows in matrix.rows.chunk_by(|a, b| a.group == b.group) {
             line(Tone::Dim, &rows[0].group, names(rows, |it| it.tried > 0));
         }
-        line(Tone::Dim, "No target", names(&matrix.rows, |it| it.planned == 0));
+        // Only the trial without faults shows the targets.
+        if !coverage.points.is_empty() {
+            line(Tone::Dim, "No target", names(&matrix.rows, |it| it.planned == 0));
+        }
         let faults =
             names(&matrix.rows, |it| it.planned > 0 && it.tried == 0 && it.faults.len() == 1);
         let untried = [&faults].into_iter().chain(&coverage.untried).filter(|it| !it.is_empty());

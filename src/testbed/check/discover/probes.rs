@@ -68,15 +68,17 @@ fn is_error_beside(line: &str, copied: &SortedSet<String>) -> bool {
             || word.ends_with("error")
             || word.ends_with("exception")
     });
-    // A success may be reported as `"failed": 0` or `err=<nil>`, but `KeyError: 0` is an error.
+    // A success may be reported as `"failed": 0` or `err=<nil>`, and a column be named `error_message`. But
+    // `KeyError: 0` is an error.
     let is_denied = |word: &str| {
         let rest = &text[word.as_ptr().addr() - text.as_ptr().addr() + word.len()..];
         let value = rest.strip_prefix("\":").or(rest.strip_prefix('=')).map(str::trim_start);
-        value.is_some_and(|value| {
-            let first =
-                value.trim_start_matches('<').split(is_separator).next().unwrap_or_default();
-            value.starts_with("\"\"") || ["0", "nil", "null", "none", "false"].contains(&first)
-        })
+        (word == "error" && rest.starts_with('_'))
+            || value.is_some_and(|value| {
+                let first =
+                    value.trim_start_matches('<').split(is_separator).next().unwrap_or_default();
+                value.starts_with("\"\"") || ["0", "nil", "null", "none", "false"].contains(&first)
+            })
     };
     !line.starts_with([' ', '\t'])
         && !line.contains("DEBUG")
@@ -358,6 +360,7 @@ mod tests {
         assert!(!is_error(r#"{"event": "sent", "documents_failed": 0, "err": null}"#));
         assert!(is_error(r#"{"event": "sent", "documents_failed": 2, "err": null}"#));
         assert!(!is_error(r#"charged error="" err=<nil>"#));
+        assert!(!is_error("insert into events (amount,error_message) values (?,?)"));
         assert!(is_error("KeyError: 0") && is_error("java.lang.NullPointerException: null"));
         assert!(!is_error_beside("charged payment.failed", &words("payment.failed").collect()));
     }
