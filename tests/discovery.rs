@@ -384,3 +384,10 @@ fn an_error_path_that_writes_is_tried_with_all_members() {
     let flags = ["--env=MODE=parks", sample, permit, "--only=throttle", "--pairs=0", "--fail-fast"];
     assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["✗ shipping loses work"]);
 }
+
+#[test]
+#[ignore = "needs Python"]
+fn records_that_change_no_final_value_do_not_pass_unasked() {
+    let flags = ["--env=MODE=overwrites", "--value", SAMPLE, "--only=error", "--pairs=0"];
+    assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["their loss would not show"]);
+}

@@ -212,10 +212,30 @@ impl Terms {
                 all.insert(Untested::Sample(sample).to_string(), why);
             }
         }
+        if self.is_mostly_unchanged(run) {
+            let why = "nearly all of its records leave the entries as they were, so their loss would not show";
+            for sample in &run.samples {
+                all.entry(Untested::Sample(sample).to_string()).or_insert_with(|| why.into());
+            }
+        }
         all.retain(|what, _| {
             setup.contract.waiver(what).is_none() && setup.select(Some(what)).next().is_none()
         });
         all.into_iter().map(|(what, why)| Question::untested(name, what, &why)).collect()
+    }
+
+    /// True if only final values are required, each record writes its own, and fewer than a tenth of them change one. A price
+    /// whose varied digits are rounded away does that.
+    fn is_mostly_unchanged(&self, run: &SerialRun) -> bool {
+        let changes = self.required().map(|destination| {
+            let follows_records = destination.templates.iter().all(|cause| cause.sample.is_some());
+            let entries = destination.entries.as_ref().filter(|_| follows_records)?;
+            let values = entries.iter().map(|entry| entry.chunk_by(|one, other| one.1 == other.1));
+            Some(values.map(Iterator::count).sum::<usize>())
+        });
+        let changes: Option<usize> = changes.sum();
+        self.declared.1.is_empty()
+            && changes.is_some_and(|changes| 10 * changes < run.classes.len())
     }
 
     /// Returns why nothing can be judged.

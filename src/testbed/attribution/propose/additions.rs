@@ -7,10 +7,10 @@ use retrial_plan::Alternative;
 use super::hints::hint;
 use crate::{
     ids::{Work, has_digit},
-    items::Item,
+    items::{Item, MASKED},
     judge::{Judge, Proposer},
     ledger::last_name,
-    template::{Template, words},
+    template::{Template, is_null, words},
     terms::Destination,
 };
 
@@ -144,7 +144,18 @@ fn failure(destination: &Destination, item: &Item) -> Template {
     let is_usual = |name: &String, value: &String| {
         destination.templates.iter().all(|cause| cause.content.get(name) == Some(value))
     };
-    let fields =
-        item.fields.iter().filter(|(name, value)| reports_failure(value) && !is_usual(name, value));
-    fields.map(|(name, value)| (name.clone(), value.clone())).collect()
+    // A field such as `error_message` has any text, and is empty after a success.
+    let explains_failure = |name: &String, value: &String| {
+        let mut usual = destination.templates.iter().filter_map(|cause| cause.content.get(name));
+        FAILURES.iter().any(|mark| last_name(name).contains(mark))
+            && !is_null(value)
+            && usual.all(|value| is_null(value))
+    };
+    let fields = item.fields.iter().filter_map(|(name, value)| match () {
+        () if reports_failure(value) && !is_usual(name, value) => {
+            Some((name.clone(), value.clone()))
+        }
+        () => explains_failure(name, value).then(|| (name.clone(), MASKED.to_owned())),
+    });
+    fields.collect()
 }

@@ -527,6 +527,7 @@ fn a_proposal_that_matters_is_a_question_and_its_answer_settles_it() {
         (format!("3; cache/3 id=order-3; {charge}"), "waive.\"GET\""),
         (DEAD_LETTER.to_owned(), "permit.\"dlq\""),
         ("3; fault; POST value.id=order-3 value.state=failed".to_owned(), "permit.\"POST\""),
+        ("3; fault; POST value.id=order-3 value.error=500:~none".to_owned(), "permit.\"POST\""),
     ] {
         let answer = judge(program, &[0, 1, 2], &rest);
         assert!(answer.starts_with(about), "{answer}");
