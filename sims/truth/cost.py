@@ -13,6 +13,8 @@ from bench import ROOT, cpu_seconds, install
 
 # KafkaJS stops its consumer after some errors, and Node.js then exits with 0, which a supervisor takes for success.
 NODE_SUPERVISION = "consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || process.exit(1));\n"
+# Without heartbeats, a large batch outlasts its session, and is never committed.
+NODE_HEARTBEATS = {"({ batch })": "({ batch, heartbeat })", "toString());": "toString());\n        await heartbeat();"}
 # Without a timeout, a call to a service that hangs and then reboots never returns.
 SPRING_CLIENT = """RestClient.builder().baseUrl("http://payments").requestFactory(
     new org.springframework.http.client.JdkClientHttpRequestFactory() {{ setReadTimeout(60_000); }}).build()"""
@@ -41,7 +43,10 @@ def install_programs(work, languages):
     install(work)
     subprocess.run(["go", "build", "-buildvcs=false", "-o", work / "service"], cwd=ROOT / "tests/fixtures/outputs", check=True)
     (work / "billing.py").write_text(tutorial_program())
-    (work / "node/billing-in-turn.js").write_text((ROOT / "examples/kafkajs/billing-in-turn.js").read_text() + NODE_SUPERVISION)
+    node = (ROOT / "examples/kafkajs/billing-in-turn.js").read_text()
+    for old, new in NODE_HEARTBEATS.items():
+        node = node.replace(old, new)
+    (work / "node/billing-in-turn.js").write_text(node + NODE_SUPERVISION)
     if "spring" in languages:
         shutil.copytree(ROOT / "examples/spring-kafka", work / "spring", dirs_exist_ok=True)
         source = work / "spring/src/main/java/patient/Billing.java"
