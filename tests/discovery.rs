@@ -381,7 +381,8 @@ fn the_heartbeats_to_a_service_registry_are_no_work() {
 fn an_error_path_that_writes_is_tried_with_all_members() {
     let sample = r#"--value={"order_id": "ORD-10482"}"#;
     let permit = "--set=contract.shipping.permit.'topic unshipped'.reason='on call replays them'";
-    let flags = ["--env=MODE=parks", sample, permit, "--only=throttle", "--pairs=0", "--fail-fast"];
+    let flags =
+        ["--env=MODE=diverts", sample, permit, "--only=throttle", "--pairs=0", "--fail-fast"];
     assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["✗ shipping loses work"]);
 }
 
