@@ -47,6 +47,8 @@ fn a_rejected_call_is_excused_once_if_it_is_a_hand_written_effect_too() {
     std::fs::write(file, text).unwrap();
     let report = case.retrial(&format!("check s.toml {env} --only reject --pairs 0"), &[0]);
     assert!(report.contains("For each record it calls"), "{report}");
+    let (_, outputs) = report.split_once("Outputs of worker").unwrap();
+    assert_eq!(outputs.matches("api/charges:").count(), 1, "{report}");
 }
 
 #[test]

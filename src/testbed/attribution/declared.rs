@@ -1,7 +1,7 @@
-//! Finds the inputs of an effect that the scenario declares, and reads the ids that programs declare.
+//! The hand-written entries of a contract: `effect` and `via`. It also reads the ids that programs declare.
 //!
-//! A declared effect says that each matching output is some input's work. So one that names no input, or that could be read
-//! in two ways, makes the verdicts unknown.
+//! Such an entry has a pattern in place of content, and says that each matching output is some input's work. So one that names
+//! no input, or that could be read in two ways, makes the verdicts unknown.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,7 +9,7 @@ use std::{
 };
 
 use retrial_history::{Change, Content, EffectMatch, Field, Medium, Output};
-use retrial_plan::EffectPlan;
+use retrial_plan::{EffectPlan, Plan};
 
 use crate::{
     ids::{Work, candidates, words},
@@ -56,20 +56,40 @@ impl Problem {
     }
 }
 
-/// One declared effect.
+/// One hand-written entry.
+#[derive(Debug)]
 pub(crate) struct Declared {
     pub name: Arc<str>,
     /// The normalised name of the field with the id.
     id: Option<String>,
     pub is_alternative: bool,
-    /// True if the program makes the ids, so that a serial key may be one.
-    has_own_ids: bool,
+    /// True if it is only on the way of a request, and cannot make a verdict unknown.
+    pub is_via: bool,
+    /// True if the program makes the ids. A serial key may then be one, and an id may become known after its effects.
+    pub has_own_ids: bool,
 }
 
 impl Declared {
     pub fn new(plan: &EffectPlan, has_own_ids: bool) -> Self {
         let (name, id) = (plan.observable.to_string().into(), plan.id.as_deref().map(last_name));
-        Declared { name, id, is_alternative: plan.is_alternative, has_own_ids }
+        Declared { name, id, is_alternative: plan.is_alternative, is_via: false, has_own_ids }
+    }
+
+    /// Returns those of the group, caller or input with this name, in the order of their effects.
+    pub fn all(plan: &Plan, name: &str) -> Vec<Self> {
+        let (via, effects, has_own_ids) = match (plan.groups.get(name), plan.callers.get(name)) {
+            (Some(group), _) => (&[][..], &group.effect, false),
+            (_, Some(caller)) => (&caller.via[..], &caller.effect, caller.response_id.is_some()),
+            _ => (&plan.inputs[name].via[..], &plan.inputs[name].effect, true),
+        };
+        let via =
+            via.iter().map(|hop| Declared { is_via: true, ..Declared::new(hop, has_own_ids) });
+        via.chain(effects.iter().map(|effect| Declared::new(effect, has_own_ids))).collect()
+    }
+
+    /// True if its pattern matches the whole output.
+    pub fn is_match(&self, output: &Output) -> bool {
+        self.matched(output, false).is_some()
     }
 
     pub fn matched<'o>(&self, output: &'o Output, is_partial: bool) -> Option<&'o EffectMatch> {
@@ -264,9 +284,7 @@ impl Declared {
         /// An id of this length is taken to be random, like a UUID, a ULID or an ObjectId.
         const RANDOM_ID_BYTES: usize = 20;
         let mut gone = BTreeSet::new();
-        for output in
-            ledger.writes.iter().map(|it| &it.output).filter(|it| self.matched(it, false).is_some())
-        {
+        for output in ledger.writes.iter().map(|it| &it.output).filter(|it| self.is_match(it)) {
             for work in self.inputs(ledger, output).unwrap_or_default() {
                 let id = &ledger.inputs[work].content.fields[0].value;
                 if is_removal(output) {

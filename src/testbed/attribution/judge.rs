@@ -3,7 +3,8 @@
 //! 1. An output *belongs* to each record whose id it contains. Without an id, it belongs to the one record that caused the
 //!    same content in the serial run, if there is one.
 //! 2. It *counts* as an output that this record owes if the two are equal, apart from what the contract masks. An entry of a
-//!    store counts only as long as it has that value.
+//!    store counts only as long as it has that value. A hand-written entry has a pattern in place of content, and may name a
+//!    record in further ways, such as by its offset (`declared`).
 //! 3. Otherwise it counts as an alternative, if the contract permits that one and a fault was injected in this round.
 //! 4. Nothing else counts. What belongs to no record is compared by its number or its final value (`totals`).
 //!
@@ -18,9 +19,10 @@
 use std::collections::BTreeSet;
 
 use retrial_history::{Change, Field, Medium, Output, Standing};
-use retrial_plan::{Alternative, Plan, longest_match};
+use retrial_plan::{Alternative, Plan, ProducerPlan, longest_match};
 
 use crate::{
+    declared::{Problem, is_removal},
     ids::{self, Work},
     items::{Fields, Item, is_masked, payload},
     ledger::{Assumption, Ledger, Origin, Write},
@@ -42,6 +44,19 @@ pub(crate) struct Reading {
     pub differing: Vec<(Work, String)>,
     /// The inputs for which it is an alternative.
     pub diverted: Vec<Work>,
+    /// Why it cannot be judged.
+    pub doubt: Option<String>,
+}
+
+/// The entries of a contract for which a write may count.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Eligible {
+    /// It is another program's write, or the result of a query.
+    HandWritten,
+    /// Also the outputs that samples cause.
+    Caused,
+    /// Also the alternatives. That needs a fault in this round, and a destination that the group does not read itself.
+    Alternatives,
 }
 
 /// Suggests additions to a contract, each with the line that adds it. The judge checks them, and records that it has used one.
@@ -71,14 +86,52 @@ pub(crate) struct Judge<'j> {
 }
 
 impl Judge<'_> {
-    /// `may_divert` is false before a round's fault, and for a topic that the group reads itself.
-    pub fn read(&self, write: &Write, may_divert: bool) -> Reading {
-        let mut reading = Reading::default();
-        let destination = self.terms.destinations.get(&write.output.destination);
-        let may_divert = may_divert && write.output.medium != Medium::Printed;
+    pub fn read(&self, write: &Write, eligible: Eligible) -> Reading {
+        let (mut reading, output) = (Reading::default(), &*write.output);
+        for (effect, entry) in self.terms.declared.iter().enumerate() {
+            if !entry.is_match(output) || is_removal(output) {
+                continue;
+            }
+            match entry.inputs(self.ledger, output) {
+                Ok(works) => reading.effects.extend(works.into_iter().map(|work| (work, effect))),
+                Err(Problem::NoId) if entry.has_own_ids || self.may_be_unowed(output) => {}
+                Err(problem) if entry.is_via => tracing::debug!(?problem, "not attributed"),
+                Err(problem) => _ = reading.doubt.get_or_insert(entry.explain(output, problem)),
+            }
+        }
+        if eligible >= Eligible::Caused {
+            self.compare(write, eligible == Eligible::Alternatives, &mut reading);
+        }
+        reading
+    }
+
+    /// True if an output without an id can be that of a record which is not owed, such as a malformed one.
+    fn may_be_unowed(&self, output: &Output) -> bool {
+        let is_unacknowledged = |origin: &Origin| {
+            let Origin::Numbered(name, _) = origin else { return false };
+            self.plan.producers.get(&**name).is_some_and(ProducerPlan::is_unacknowledged)
+        };
+        let unowed = self.ledger.inputs.iter().filter(|input| {
+            self.ledger.waived.contains_key(&input.origin) || is_unacknowledged(&input.origin)
+        });
+        let writes = self.ledger.writes_to(&output.destination);
+        let unexplained = writes.filter(|write| write.credits.is_empty() && write.next.is_none());
+        unexplained.count() <= unowed.map(|input| input.receipts.len()).sum()
+    }
+
+    /// Compares a write with the outputs that samples cause.
+    fn compare(&self, write: &Write, may_divert: bool, reading: &mut Reading) {
+        let output = &*write.output;
+        if output.content.is_truncated && self.may_hide_work(output) {
+            reading.doubt.get_or_insert(format!(
+                "an output to {} is too large to be read whole. Send smaller records",
+                output.destination
+            ));
+        }
+        let destination = self.terms.destinations.get(&output.destination);
+        let may_divert = may_divert && output.medium != Medium::Printed;
         if destination.is_none() && !may_divert {
-            tracing::debug!("not attributed: the destination is not judged");
-            return reading;
+            return tracing::debug!("not compared: the destination is not judged");
         }
         let is_whole = destination.is_some_and(|destination| destination.entries.is_some());
         let mask = destination.map_or(&[][..], |destination| &destination.mask);
@@ -87,14 +140,14 @@ impl Judge<'_> {
             let owners = destination.map(|destination| self.owners(destination, &item));
             for (work, ids) in owners.unwrap_or_default() {
                 let destination = destination.expect("it has owners");
-                self.count(destination, write, &item, (work, ids), &mut reading);
+                self.count(destination, write, &item, (work, ids), reading);
             }
             if reading.effects.len() > before {
                 continue;
             }
             let compared = destination.and_then(|destination| destination.compared(&item.fields));
             if may_divert && (compared.is_none() || !(is_whole || item.named.is_empty())) {
-                self.divert(&write.output, &item, &mut reading);
+                self.divert(output, &item, reading);
             }
             if destination.is_some() && (is_whole || reading.effects.len() == before) {
                 tracing::debug!(ids = ?item.named, "not attributed: no record owes this content by itself");
@@ -103,7 +156,6 @@ impl Judge<'_> {
                 reading.unmatched.push(item);
             }
         }
-        reading
     }
 
     pub fn class(&self, work: Work) -> Class {
@@ -327,7 +379,8 @@ impl Judge<'_> {
         match self.terms.setup.select(Some(&output.destination)).next() {
             Some(known) => matches!(known.standing, Standing::Judged { .. } | Standing::Asked(_)),
             None => {
-                output.medium != Medium::Printed
+                self.terms.has_serial_run
+                    && output.medium != Medium::Printed
                     && self.terms.setup.contract.waiver(&output.destination).is_none()
             }
         }
@@ -335,9 +388,18 @@ impl Judge<'_> {
 
     /// Returns the inputs whose output a destination has rejected, each with the effects that it would have been.
     pub fn rejected(&self, output: &Output) -> Vec<(Work, Vec<usize>)> {
-        let Some(destination) = self.terms.destinations.get(&output.destination) else {
-            return Vec::new();
-        };
+        let caused = self.terms.destinations.get(&output.destination);
+        let mut all = caused.map(|it| self.rejected_at(it, output)).unwrap_or_default();
+        let entry = self.terms.declared.iter().rfind(|entry| entry.is_match(output));
+        for work in entry.and_then(|it| it.inputs(self.ledger, output).ok()).unwrap_or_default() {
+            if all.iter().all(|(known, _)| *known != work) {
+                all.push((work, Vec::new()));
+            }
+        }
+        all
+    }
+
+    fn rejected_at(&self, destination: &Destination, output: &Output) -> Vec<(Work, Vec<usize>)> {
         let items = crate::items::items(output, &self.ledger.ids, false, &destination.mask);
         let all = items.iter().flat_map(|item| {
             let owners = match destination.entries {

@@ -19,7 +19,7 @@
 //! | `propose` | the proposed contract, with its masks, waivers and alternatives |
 //! | `terms` | what each record owes under a contract |
 //! | `judge` | which of those outputs a write is |
-//! | `declared` | the same for a hand-written effect, and the ids that programs declare |
+//! | `declared` | the inputs that the output of a hand-written entry names, and the ids that programs declare |
 //! | `totals` | compares the outputs that belong to no single record |
 //! | `questions` | finds the proposals on which a verdict depends |
 //! | `fold` | applies those to each event, and returns the events that follow |

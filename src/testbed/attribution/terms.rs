@@ -19,6 +19,7 @@ use retrial_plan::{
 };
 
 use crate::{
+    declared::Declared,
     ids::Work,
     items::{Fields, MASKED, is_masked},
     serial::{Class, Observed, SerialRun},
@@ -36,9 +37,13 @@ pub struct Terms {
     /// The destinations that each input reached, even if nothing of it stayed there.
     pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
     pub(crate) reads: BTreeSet<Arc<str>>,
-    /// The hand-written effects come first. This is their number, and those that every input owes.
-    declared: (usize, Vec<usize>),
-    /// The effects after those: the outputs of the required destinations, and last the alternative to all of them. The
+    /// The hand-written entries, which are the first effects.
+    pub(crate) declared: Vec<Declared>,
+    /// The indices of those whose outputs all go to required destinations.
+    covered: Vec<usize>,
+    /// False if the hand-written entries are the whole contract.
+    pub(crate) has_serial_run: bool,
+    /// The effects after the hand-written ones: the outputs of the required destinations, and last the alternative to all of them. The
     /// effects of the other destinations follow, and checkers do not know them.
     effects: Vec<EffectSetup>,
     pub(crate) setup: Arc<ContractSetup>,
@@ -111,13 +116,20 @@ impl Terms {
         Terms { setup: Arc::new(setup), ..Terms::default() }
     }
 
+    /// Returns the terms of a group, a caller or an input that has only hand-written entries.
+    pub(crate) fn hand_written(plan: &Plan, name: &str) -> Self {
+        let mut terms = Terms { declared: Declared::all(plan, name), ..Terms::default() };
+        terms.number_effects();
+        terms
+    }
+
     /// Applies a contract to the serial run of the group or caller with this name.
     pub fn new(plan: &Plan, name: &str, contract: ContractPlan, run: &mut SerialRun) -> Self {
         let _span = tracing::debug_span!("contract", of = name).entered();
         run.identify(&contract);
         let run = &*run;
-        let mut terms =
-            Terms { reads: run.reads.clone(), declared: declared(plan, name), ..Terms::default() };
+        let (reads, declared) = (run.reads.clone(), Declared::all(plan, name));
+        let mut terms = Terms { reads, declared, has_serial_run: true, ..Terms::default() };
         let mut setup = ContractSetup { contract, ..ContractSetup::default() };
         let mut differences = gone(&setup.contract, run);
         for output in run.destinations() {
@@ -140,6 +152,7 @@ impl Terms {
             return Terms::breached(Breach::Differs(differences));
         }
         terms.number_effects();
+        terms.covered = terms.covered(run);
         terms.add_inputs(plan, run, &mut setup);
         setup.untested = terms.untested(name, &setup, run);
         setup.problem = terms.problem(&setup, run);
@@ -150,14 +163,14 @@ impl Terms {
         let (asked, required): (Vec<_>, Vec<_>) =
             self.destinations.values_mut().partition(|destination| destination.asked.is_some());
         for destination in required {
-            destination.first_effect = self.declared.0 + self.effects.len();
+            destination.first_effect = self.declared.len() + self.effects.len();
             let (name, is_printed) = (destination.name.clone(), destination.is_printed);
             let effect = EffectSetup { name, is_printed, ..EffectSetup::default() };
             self.effects.extend(vec![effect; destination.most_owed()]);
         }
         let name = "an alternative".into();
         self.effects.push(EffectSetup { name, is_alternative: true, ..EffectSetup::default() });
-        let mut next = self.declared.0 + self.effects.len();
+        let mut next = self.declared.len() + self.effects.len();
         for destination in asked {
             destination.first_effect = next;
             next += destination.most_owed();
@@ -202,7 +215,7 @@ impl Terms {
         let has_work = |sample: &String| {
             let mut templates =
                 self.destinations.values().flat_map(|destination| &destination.templates);
-            !self.declared.1.is_empty()
+            self.owed_by_all().next().is_some()
                 || templates
                     .any(|template| template.sample.as_ref().is_none_or(|own| own == sample))
         };
@@ -212,11 +225,12 @@ impl Terms {
                 all.insert(Untested::Sample(sample).to_string(), why);
             }
         }
-        if self.is_mostly_unchanged(run) {
-            let why = "nearly all of its records leave the entries as they were, so their loss would not show";
-            for sample in &run.samples {
-                all.entry(Untested::Sample(sample).to_string()).or_insert_with(|| why.into());
-            }
+        for Destination { name, .. } in self.required().filter(|it| it.is_mostly_unchanged()) {
+            let why = format!(
+                "nearly all records leave the entries of {name} as they were, so a lost write would not show. Pass samples \
+                 that change them"
+            );
+            all.insert(Untested::Unchanged(name).to_string(), why);
         }
         all.retain(|what, _| {
             setup.contract.waiver(what).is_none() && setup.select(Some(what)).next().is_none()
@@ -224,18 +238,16 @@ impl Terms {
         all.into_iter().map(|(what, why)| Question::untested(name, what, &why)).collect()
     }
 
-    /// True if only final values are required, each record writes its own, and fewer than a tenth of them change one. A price
-    /// whose varied digits are rounded away does that.
-    fn is_mostly_unchanged(&self, run: &SerialRun) -> bool {
-        let changes = self.required().map(|destination| {
-            let follows_records = destination.templates.iter().all(|cause| cause.sample.is_some());
-            let entries = destination.entries.as_ref().filter(|_| follows_records)?;
-            let values = entries.iter().map(|entry| entry.chunk_by(|one, other| one.1 == other.1));
-            Some(values.map(Iterator::count).sum::<usize>())
-        });
-        let changes: Option<usize> = changes.sum();
-        self.declared.1.is_empty()
-            && changes.is_some_and(|changes| 10 * changes < run.classes.len())
+    /// Returns [`Terms::covered`].
+    fn covered(&self, run: &SerialRun) -> Vec<usize> {
+        let is_covered = |index: &usize| {
+            let outputs = run.ledger.writes.iter().map(|write| &write.output);
+            let mut own =
+                outputs.filter(|output| self.declared[*index].is_match(output)).peekable();
+            own.peek().is_some()
+                && own.all(|output| self.required().any(|it| it.name == output.destination))
+        };
+        self.owed_by_all().filter(is_covered).collect()
     }
 
     /// Returns why nothing can be judged.
@@ -246,7 +258,7 @@ impl Terms {
             |pattern: &&String| !names.iter().any(|name| matches_pattern(pattern, name));
         if let Some(pattern) = setup.contract.require.keys().find(is_unknown) {
             return Some(format!("it has no output `{pattern}`. It writes to {list}"));
-        } else if self.required().next().is_some() || !self.declared.1.is_empty() {
+        } else if self.required().next().is_some() || self.owed_by_all().next().is_some() {
             return None;
         }
         let unjudged = setup.outputs.iter().find_map(|output| match &output.standing {
@@ -270,8 +282,12 @@ impl Terms {
     /// Tells the checkers what the group or caller with this name owes.
     pub fn describe(&self, name: &str, setup: &mut Setup) {
         setup.contracts.insert(name.into(), Arc::clone(&self.setup));
+        let add_effects = |effects: &mut Vec<EffectSetup>| {
+            self.covered.iter().for_each(|index| effects[*index].is_covered = true);
+            effects.extend(self.effects.clone());
+        };
         if let Some(group) = setup.groups.get_mut(name) {
-            group.effects.extend(self.effects.clone());
+            add_effects(&mut group.effects);
             group.shows_work = self.setup.problem.is_none();
             if self.required().any(|destination| destination.is_topic) {
                 group.effect = EffectKind::Produce;
@@ -279,7 +295,7 @@ impl Terms {
                 group.effect = EffectKind::Append;
             }
         } else if let Some(hops) = setup.callers.get_mut(name) {
-            hops.extend(self.effects.clone());
+            add_effects(hops);
         }
     }
 
@@ -290,23 +306,24 @@ impl Terms {
     /// Returns the required effects that such an input owes.
     pub(crate) fn owed(&self, class: &Class) -> Vec<usize> {
         let outputs = self.required().flat_map(|destination| destination.effects(class));
-        self.declared.1.iter().copied().chain(outputs).collect()
+        self.owed_by_all().chain(outputs).collect()
+    }
+
+    /// Returns the hand-written entries that every input owes.
+    fn owed_by_all(&self) -> impl Iterator<Item = usize> {
+        let all = self.declared.iter().enumerate();
+        all.filter(|(_, entry)| !entry.is_via && !entry.is_alternative).map(|(index, _)| index)
+    }
+
+    /// True for an effect at a destination with a proposed waiver. Checkers do not know those.
+    pub(crate) fn is_asked(&self, effect: usize) -> bool {
+        effect > self.alternative()
     }
 
     /// Returns the effect that completes an input in place of all others.
     pub(crate) fn alternative(&self) -> usize {
-        self.declared.0 + self.effects.len() - 1
+        self.declared.len() + self.effects.len() - 1
     }
-}
-
-/// Returns the number of hand-written effects, and those that every input owes.
-fn declared(plan: &Plan, name: &str) -> (usize, Vec<usize>) {
-    let (via, effects) = match plan.groups.get(name) {
-        Some(group) => (0, &group.effect),
-        None => (plan.callers[name].via.len(), &plan.callers[name].effect),
-    };
-    let required = (via..).zip(effects.iter()).filter(|(_, effect)| !effect.is_alternative);
-    (via + effects.len(), required.map(|(index, _)| index).collect())
 }
 
 /// Describes the ids of a contract that a run does not have, and the outputs whose destination or whose sample a run does not have.
@@ -688,6 +705,14 @@ impl Destination {
     /// True if some of it is judged only at the end.
     pub fn has_totals(&self) -> bool {
         self.entries.is_some() || self.unnamed.keys().any(|fields| self.owner(fields).is_none())
+    }
+
+    /// True if records write its entries, and fewer than a tenth of those writes change one. A price whose varied digits are
+    /// rounded away does that.
+    fn is_mostly_unchanged(&self) -> bool {
+        let entries = || self.entries.iter().flatten();
+        let values = entries().flat_map(|entry| entry.chunk_by(|one, other| one.1 == other.1));
+        !self.needs_whole_input() && 10 * values.count() < entries().map(Vec::len).sum()
     }
 
     /// True if its totals are not known after each input, because they follow no single one.

@@ -56,7 +56,8 @@ impl Setup {
 
     /// Returns the names of the outputs by which a group, a caller or an input is judged.
     pub fn judged_outputs(&self, of: &str) -> Vec<&str> {
-        let effects = self.effects_of(of).iter().filter(|it| !it.is_via && !it.is_alternative);
+        let effects = self.effects_of(of).iter();
+        let effects = effects.filter(|it| !it.is_via && !it.is_alternative && !it.is_covered);
         let outputs = self.contracts.get(of).into_iter().flat_map(|it| &it.outputs);
         let outputs = outputs.filter(|it| matches!(it.standing, crate::Standing::Judged { .. }));
         let names = effects.map(|it| &*it.name).chain(outputs.map(|it| &*it.name));
@@ -140,4 +141,6 @@ pub struct EffectSetup {
     pub is_printed: bool,
     /// True if it is only on the way of a request, and not required.
     pub is_via: bool,
+    /// True if it is hand-written, and describes outputs that the contract requires under their own names.
+    pub is_covered: bool,
 }

@@ -216,6 +216,8 @@ pub enum Untested<'n> {
     Sample(&'n str),
     /// An output that equal records do not all cause.
     Gaps(&'n str),
+    /// An output whose entries hardly any record changes.
+    Unchanged(&'n str),
     /// The other outputs of a record, once a service has rejected this one for good.
     Rejection(&'n str),
 }
@@ -237,6 +239,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Peer(address) => write!(f, "peer {address}"),
             Untested::Sample(sample) => write!(f, "sample {sample}"),
             Untested::Gaps(output) => write!(f, "gaps in {output}"),
+            Untested::Unchanged(output) => write!(f, "changes of {output}"),
             Untested::Rejection(output) => write!(f, "rejection by {output}"),
         }
     }

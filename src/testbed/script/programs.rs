@@ -15,6 +15,7 @@ pub(crate) fn effects(has_several: bool, is_program: bool) -> Vec<EffectSetup> {
         is_alternative,
         is_printed,
         is_via: false,
+        is_covered: false,
     });
     all.into_iter().take(if has_several { 3 } else { is_program.into() }).collect()
 }
@@ -26,6 +27,7 @@ pub(crate) fn callers<T: FromIterator<(NodeName, Vec<EffectSetup>)>>(owes_topic:
         name: name.into(),
         is_alternative: false,
         is_printed: false,
+        is_covered: false,
         is_via: name == "the outbox" || (name == "the topic" && !owes_topic),
     });
     [("customer".into(), hops.into())].into_iter().collect()

@@ -9,6 +9,7 @@ use retrial_history::{
 use super::subject::{Derived, Role, Subject, processed};
 use crate::{
     declared::is_removal,
+    judge::Eligible,
     ledger::{Credit, Origin},
     serial::Class,
 };
@@ -17,9 +18,9 @@ impl Subject {
     pub(super) fn on_input(&mut self, event: &Event, Input { source, content }: &Input) {
         // Callers with a common hop see each other's requests there.
         let shares_hop = self.plan.callers.get(&*event.node).is_some_and(|caller| {
-            self.terms.is_some()
+            self.terms.has_serial_run
                 || caller.hops().any(|hop| {
-                    self.declared.iter().any(|it| *it.name == hop.observable.to_string())
+                    self.terms.declared.iter().any(|it| *it.name == hop.observable.to_string())
                 })
         });
         match (source, &self.role) {
@@ -57,9 +58,9 @@ impl Subject {
             self.identify(work);
         }
         self.attribute_early_writes(event, work);
-        let is_new = self.judge().is_some_and(|it| {
-            matches!(it.class(work), class @ Class::Other(_) if !it.terms.reached.contains_key(&class))
-        });
+        let class = self.judge().class(work);
+        let is_foreign = self.terms.has_serial_run && matches!(class, Class::Other(_));
+        let is_new = is_foreign && !self.terms.reached.contains_key(&class);
         // What the group has sent itself for no record, such as a probe at its start, is no input of a serial run either.
         let is_own =
             delivery.record.as_ref().is_some_and(|record| self.ledger.sent.contains_key(record));
@@ -70,7 +71,6 @@ impl Subject {
                  the `effect`"
             ));
         }
-        let is_foreign = self.judge().is_some_and(|it| matches!(it.class(work), Class::Other(_)));
         let is_equal =
             |(at, it): (usize, &crate::ledger::Given)| at != work && it.content == *content;
         if is_foreign
@@ -93,7 +93,7 @@ impl Subject {
     /// A receipt is recorded once its whole response has arrived, and a program may have worked on the beginning by then.
     fn attribute_early_writes(&mut self, event: &Event, work: crate::ids::Work) {
         const MAX_WRITES: usize = 256;
-        if self.terms.is_none() || self.ledger.inputs[work].receipts.len() > 1 {
+        if !self.terms.has_serial_run || self.ledger.inputs[work].receipts.len() > 1 {
             return;
         }
         for index in self.ledger.writes.len().saturating_sub(MAX_WRITES)..self.ledger.writes.len() {
@@ -102,7 +102,7 @@ impl Subject {
                 && write.unmatched.iter().any(|it| it.named.is_empty())
                 && self.ledger.named_in(&write.output.content).contains(&work)
             {
-                let mut effects = self.read_by_terms(index, false, false);
+                let mut effects = self.read(index, Eligible::Caused, false);
                 effects.retain(|it| it.0 == work);
                 self.settle(index, effects, |it| it.work == work);
             }
@@ -135,7 +135,7 @@ impl Subject {
     pub(super) fn forward(&mut self, index: usize) {
         let write = &self.ledger.writes[index];
         let (event, output) = (write.event, Arc::clone(&write.output));
-        let is_final = self.declared.iter().any(|it| it.matched(&output, false).is_some())
+        let is_final = self.terms.declared.iter().any(|entry| entry.is_match(&output))
             || output.change != Change::Append;
         let Some(copy) =
             output.record.as_ref().filter(|it| !is_final && !self.copies.contains_key(it))
@@ -145,7 +145,7 @@ impl Subject {
         let mut works = self.ledger.named_in(&output.content);
         works.extend(works.is_empty().then(|| self.ledger.copied_in(&output.content)).flatten());
         // A program with one topic may be producing its own input.
-        if works.is_empty() && self.terms.is_none() && self.reads.len() > 1 {
+        if works.is_empty() && !self.terms.has_serial_run && self.reads.len() > 1 {
             self.doubt(&format!(
                 "`{}`, which it sent to {} and reads itself, has no id of a record. Put {{uuid}} or {{id}} into the records",
                 output.content, output.destination
@@ -190,7 +190,7 @@ impl Subject {
                 .any(|it| it.to_ascii_lowercase().contains(&start));
             if due.remove(&index) || has_it {
                 due.extend(write.next);
-                let mut effects = self.read_declared(index);
+                let mut effects = self.read(index, Eligible::HandWritten, false);
                 effects.retain(|it| it.0 == work);
                 self.settle(index, effects, |it| it.work == work);
             }
@@ -207,7 +207,7 @@ impl Subject {
             self.near_misses.insert(accepted.name.clone(), Arc::clone(output));
         }
         let ids = match &output.change {
-            _ if accepted.matched(output, false).is_none() || is_removal(output) => return,
+            _ if !accepted.is_match(output) || is_removal(output) => return,
             Change::Rejected(_) => return,
             Change::Unknown(why) => Err(why.to_string()),
             _ => accepted.declarations(output),

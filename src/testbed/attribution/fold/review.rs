@@ -21,8 +21,9 @@ impl Subject {
         sent: &Sent,
         are_asked: bool,
     ) -> Vec<(&Destination, Finding)> {
-        let (Some(judge), Some(terms)) = (&self.judge(), &self.terms) else { return Vec::new() };
-        let destinations = terms
+        let judge = &self.judge();
+        let destinations = self
+            .terms
             .destinations
             .values()
             .filter(|destination| destination.asked.is_some() == are_asked);
@@ -35,10 +36,10 @@ impl Subject {
 
     /// True if a complete input lacks an output whose waiver is proposed.
     pub(super) fn lacks_asked(&self, logs: &dyn FinalLogs) -> bool {
-        let has_asked = |judge: &crate::judge::Judge<'_>| {
-            judge.terms.required().count() < judge.terms.destinations.len()
-        };
-        let Some(judge) = &self.judge().filter(has_asked) else { return false };
+        if self.terms.required().count() == self.terms.destinations.len() {
+            return false;
+        }
+        let judge = &self.judge();
         let questions = Questions::new(judge, &self.name, logs);
         let mut all =
             (0..self.ledger.inputs.len()).rev().flat_map(|work| questions.of_waivers(work));
@@ -47,7 +48,7 @@ impl Subject {
 
     /// Reports the totals that differ, and the questions.
     pub(super) fn conclude(&mut self, logs: &dyn FinalLogs, sent: &Sent) {
-        let Some(judge) = &self.judge() else { return };
+        let judge = &self.judge();
         let mut questions = Questions::new(judge, &self.name, logs).all();
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
         let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
@@ -92,23 +93,28 @@ impl Subject {
         doubts.iter().for_each(|reason| self.doubt(reason));
     }
 
+    /// Returns the hand-written entries that are not only on the way, each with its effect.
+    fn finals(&self) -> impl Iterator<Item = (usize, &Declared)> {
+        self.terms.declared.iter().enumerate().filter(|(_, entry)| !entry.is_via)
+    }
+
     /// Describes an effect that may be written wrongly, because requests were accepted and none has ever had it.
     fn never_reached(&self) -> Option<String> {
         let own = || {
             self.ledger.inputs.iter().enumerate().filter(|(work, _)| self.request(*work).is_some())
         };
-        let effect = (self.via..self.declared.len()).find(|it| {
-            self.has_accepted && own().all(|(_, input)| !input.counts.contains_key(it))
+        let (_, effect) = self.finals().find(|(index, _)| {
+            self.has_accepted && own().all(|(_, input)| !input.counts.contains_key(index))
         })?;
         Some(format!(
             "no request has had the effect {}. Compare it with `retrial run --logs`. If ids are plain numbers, name their field with `id`",
-            self.declared[effect].name
+            effect.name
         ))
     }
 
     /// Reports what is in doubt about the declared effects at the end.
     pub(super) fn review(&mut self) {
-        let (ledger, finals) = (&self.ledger, &self.declared[self.via..]);
+        let ledger = &self.ledger;
         let near_miss = |effect: &Declared| {
             let output = self
                 .near_misses
@@ -116,19 +122,18 @@ impl Subject {
                 .filter(|it| !matches!(it.change, Change::Unknown(_)))?;
             Some(format!("`{}` matches in part: write {{*}} for the rest of it", output.content))
         };
-        let of_effects = (self.via..).zip(finals).find_map(|(index, effect)| {
-            let is_unmatched =
-                ledger.writes.iter().all(|it| effect.matched(&it.output, false).is_none());
+        let of_effects = self.finals().find_map(|(index, effect)| {
+            let is_unmatched = ledger.writes.iter().all(|it| !effect.is_match(&it.output));
             let unmatched = near_miss(effect).filter(|_| is_unmatched);
             unmatched
                 .map(|it| format!("nothing matches the effect {} whole, and {it}", effect.name))
                 .or_else(|| effect.review(ledger, index))
         });
         let undeclared = ledger.writes.iter().map(|it| &it.output).find(|output| {
-            let is_unknown = |it: &Declared| {
-                it.matched(output, false).is_some() && it.inputs(ledger, output).is_err()
+            let is_unknown = |(_, entry): (_, &Declared)| {
+                entry.has_own_ids && entry.is_match(output) && entry.inputs(ledger, output).is_err()
             };
-            self.has_late_ids() && !is_removal(output) && finals.iter().any(is_unknown)
+            !is_removal(output) && self.finals().any(is_unknown)
         });
         let of_ids = match &self.role {
             Role::Input(accepted, _) if ledger.inputs.is_empty() => {
@@ -146,7 +151,7 @@ impl Subject {
                     _ => accepted.review_declarations(all),
                 }
             }
-            Role::Answered(_) => self.declared.iter().find_map(|it| it.reused_id(ledger)),
+            Role::Answered(_) => self.terms.declared.iter().find_map(|it| it.reused_id(ledger)),
             Role::Group(_) | Role::Caller => None,
         };
         if let Some(reason) = of_ids.or(of_effects).or_else(|| self.never_reached()) {

@@ -8,7 +8,7 @@ use std::{
 use retrial_history::{
     Change, Delivery, EventId, Medium, NodeName, Output, ProgramEvent, RecordId, Uncertainty,
 };
-use retrial_plan::{EffectPlan, Plan};
+use retrial_plan::Plan;
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
@@ -37,12 +37,7 @@ pub(super) struct Subject {
     /// The members of a group, or the machines that declare the items of an input.
     pub machines: Vec<NodeName>,
     pub role: Role,
-    /// The hand-written effects. For a caller or an input, its hops.
-    pub declared: Vec<Declared>,
-    /// The number of those that are only on the way, and cannot make a verdict unknown.
-    pub via: usize,
-    /// The rest of its contract, if it has one.
-    pub terms: Option<Arc<Terms>>,
+    pub terms: Arc<Terms>,
     pub ledger: Ledger,
     /// The topics that a group reads, including its retry topics.
     pub reads: BTreeSet<Arc<str>>,
@@ -67,22 +62,13 @@ pub(super) enum Role {
 }
 
 impl Subject {
-    pub(super) fn new(
-        plan: &Arc<Plan>,
-        name: &str,
-        role: Role,
-        via: &[EffectPlan],
-        effects: &[EffectPlan],
-    ) -> Self {
-        let has_own_ids = matches!(role, Role::Answered(_) | Role::Input(..));
+    pub(super) fn new(plan: &Arc<Plan>, name: &str, role: Role, terms: Arc<Terms>) -> Self {
         Subject {
             plan: Arc::clone(plan),
             name: name.into(),
             machines: Vec::new(),
             role,
-            declared: via.iter().chain(effects).map(|it| Declared::new(it, has_own_ids)).collect(),
-            via: via.len(),
-            terms: None,
+            terms,
             ledger: Ledger::default(),
             reads: BTreeSet::new(),
             copies: HashMap::default(),
@@ -97,35 +83,19 @@ impl Subject {
         matches!(self.role, Role::Group(_))
     }
 
-    /// True if an id may become known only after its effects.
-    pub(super) fn has_late_ids(&self) -> bool {
-        matches!(self.role, Role::Answered(_) | Role::Input(..))
-    }
-
-    pub(super) fn judge(&self) -> Option<Judge<'_>> {
-        Some(Judge {
-            plan: &self.plan,
-            terms: self.terms.as_deref()?,
-            ledger: &self.ledger,
-            proposer: &Additions,
-        })
+    pub(super) fn judge(&self) -> Judge<'_> {
+        Judge { plan: &self.plan, terms: &self.terms, ledger: &self.ledger, proposer: &Additions }
     }
 
     /// Gives a new input its ids.
     pub(super) fn identify(&mut self, work: Work) {
-        if let Some(terms) = self.terms.clone() {
-            let sample =
-                crate::serial::Class::of(&self.ledger.inputs[work], &self.plan).sample(&self.plan);
-            self.ledger
-                .identify(work, terms.setup.contract.ids.get(&sample).map_or(&[], Vec::as_slice));
+        if self.terms.has_serial_run {
+            let ids =
+                self.terms.setup.contract.ids.get(&self.judge().class(work).sample(&self.plan));
+            self.ledger.identify(work, ids.map_or(&[], Vec::as_slice));
         } else {
             self.ledger.identify_for_effects(work);
         }
-    }
-
-    /// True for an effect at a destination with a proposed waiver. Checkers do not know those.
-    fn is_asked(&self, effect: usize) -> bool {
-        self.terms.as_ref().is_some_and(|terms| effect > terms.alternative())
     }
 
     pub(super) fn emit(
@@ -180,7 +150,7 @@ impl Subject {
     ) {
         let write = &self.ledger.writes[index];
         // A declared call has happened, whatever overwrites it.
-        let (is_view, declared) = (write.output.medium == Medium::View, self.declared.len());
+        let (is_view, declared) = (write.output.medium == Medium::View, self.terms.declared.len());
         let is_bare = write.is_bare_removal();
         if let Some(previous) = write.previous.filter(|_| write.output.record.is_none()) {
             let held: Vec<_> =
@@ -208,12 +178,9 @@ impl Subject {
 
     /// Returns the effects that complete a record.
     pub(super) fn owed(&self, work: Work) -> Vec<usize> {
-        match self.judge() {
-            _ if self.ledger.is_waived(work) => Vec::new(),
-            Some(judge) => judge.terms.owed(&judge.class(work)),
-            None => {
-                (0..self.declared.len()).filter(|it| !self.declared[*it].is_alternative).collect()
-            }
+        match self.ledger.is_waived(work) {
+            true => Vec::new(),
+            false => self.terms.owed(&self.judge().class(work)),
         }
     }
 
@@ -224,7 +191,7 @@ impl Subject {
     }
 
     pub(super) fn credit(&mut self, index: usize, work: Work, effect: usize) {
-        let (owed, is_asked) = (self.owed(work), self.is_asked(effect));
+        let (owed, is_asked) = (self.owed(work), self.terms.is_asked(effect));
         let (write, input) = (&mut self.ledger.writes[index], &mut self.ledger.inputs[work]);
         let (cause, by, output) =
             (write.event, write.output.by.clone(), write.output.record.clone());
@@ -260,7 +227,7 @@ impl Subject {
         tracing::debug!(work, effect, "retracted: the entry no longer has it");
         *self.ledger.inputs[work].counts.get_mut(&effect).expect("it was credited") -= 1;
         match self.request(work) {
-            _ if self.is_asked(effect) => {}
+            _ if self.terms.is_asked(effect) => {}
             Some(request) => self.emit(
                 None,
                 Some(cause),

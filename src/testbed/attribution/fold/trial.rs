@@ -28,32 +28,28 @@ impl Attribution {
     /// Starts the fold for a plan. `terms` has those of its groups and callers that have serial runs.
     pub fn new(plan: &Arc<Plan>, terms: &BTreeMap<String, Arc<Terms>>) -> Self {
         let mut subjects = Vec::new();
-        let terms_of =
-            |name| terms.get(name).filter(|terms| terms.setup.problem.is_none()).cloned();
+        let subject = |name: &str, role| {
+            let own = terms.get(name).filter(|terms| terms.setup.problem.is_none()).cloned();
+            let terms = own.unwrap_or_else(|| Arc::new(Terms::hand_written(plan, name)));
+            Subject::new(plan, name, role, terms)
+        };
         for (name, group) in plan.groups.iter().filter(|(_, it)| it.is_program()) {
             let topics: BTreeSet<Arc<str>> =
                 plan.topics_of(group).into_iter().map(Into::into).collect();
-            let mut subject =
-                Subject::new(plan, name, Role::Group(topics.clone()), &[], &group.effect);
+            let mut subject = subject(name, Role::Group(topics.clone()));
             subject.machines = group.members.iter().map(|it| it.as_str().into()).collect();
-            subject.reads = topics;
-            subject.terms = terms_of(name);
-            subject.reads.extend(subject.terms.iter().flat_map(|terms| terms.reads.clone()));
-            subjects
-                .extend((subject.terms.is_some() || !group.effect.is_empty()).then_some(subject));
+            subject.reads = &topics | &subject.terms.reads;
+            let is_judged = subject.terms.has_serial_run || !group.effect.is_empty();
+            subjects.extend(is_judged.then_some(subject));
         }
         for (name, caller) in &plan.callers {
             let role = caller.response_id.clone().map_or(Role::Caller, Role::Answered);
-            let subject = Subject::new(plan, name, role, &caller.via, &caller.effect);
-            subjects.push(Subject { terms: terms_of(name), ..subject });
+            subjects.push(subject(name, role));
         }
         for (name, input) in &plan.inputs {
             let role = Role::Input(Declared::new(&input.accepted[0], true), Vec::new());
             let machines = plan.programs_at(&input.of).into_iter().map(Into::into).collect();
-            subjects.push(Subject {
-                machines,
-                ..Subject::new(plan, name, role, &input.via, &input.effect)
-            });
+            subjects.push(Subject { machines, ..subject(name, role) });
         }
         Attribution { subjects, topics: HashMap::default(), has_faults: false }
     }

@@ -441,6 +441,25 @@ fn a_shared_entry_is_judged_by_its_final_value() {
 }
 
 #[test]
+fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_output() {
+    let all = Vec::from_iter(0..20);
+    let untested = |program: Program, lines: &str| {
+        let mut plan = Plan::clone(&plan(&format!("[contract.billing]\n{lines}")));
+        plan.producers["shop"].records = 20;
+        let mut runs = [100, 200].map(|clock| run(&plan, program, &all, clock));
+        let Proposal { contract, .. } =
+            propose(&plan, "billing", &mut runs, || run(&plan, program, &all, 300));
+        let terms = Terms::new(&plan, "billing", contract, &mut runs[0]);
+        terms.setup.untested.iter().map(|question| question.answer.clone()).collect::<String>()
+    };
+    let rounded: Program = |i, _| format!("audit id=order-{i}; prices/0 sku=lamp price=25");
+    let answer = untested(rounded, "");
+    assert!(answer.starts_with(r#"waive."changes of prices""#), "{answer}");
+    assert_eq!(untested(rounded, &answer), "");
+    assert_eq!(untested(|i, _| format!("audit id=order-{i}; prices/0 sku=lamp price={i}"), ""), "");
+}
+
+#[test]
 fn removals_of_one_address_are_told_apart_by_their_ids() {
     let erase: Program = |i, _| format!("DELETE/me user=order-{i}");
     assert_eq!(judge(erase, &[0, 1, 2, 3, 1], ""), "");

@@ -220,8 +220,7 @@ fn the_timeline_names_each_topic_and_says_once_what_is_unclear() {
 #[test]
 fn a_record_that_went_through_a_retry_topic_is_not_shown_as_lost() {
     let mut trial = open("shop acks 0..2\nbilling/1 polls 0..2\nbilling/1 processes 0\nlog 0..2");
-    let effect =
-        EffectSetup { is_via: false, name: "dlq".into(), is_alternative: true, is_printed: false };
+    let effect = EffectSetup { name: "dlq".into(), is_alternative: true, ..EffectSetup::default() };
     trial.history.setup.groups["billing"].effects.push(effect);
     let copy = delivery("orders-retry", 0, record("billing/1", 0));
     let Delivery { partition, offset, record: id } = copy.clone();

@@ -242,8 +242,8 @@ fn of_effect(plan: &EffectPlan) -> EffectSetup {
     EffectSetup {
         name: plan.observable.to_string().into(),
         is_alternative: plan.is_alternative,
-        is_via: false,
         is_printed: matches!(plan.observable, Observable::Line(_)),
+        ..EffectSetup::default()
     }
 }
 
