@@ -43,12 +43,14 @@
 //! | 2 | `file_changes`, `turns` | notes which files a program changes; shows them to a [`FileObserver`] between turns |
 //! | 2 | `files`, `reaper` | the state of real processes; starts ordinary ones, and kills the program if this process dies |
 //! | 2 | `watchdog`, `deadlock` | detect a program that spins or blocks outside the simulation, or waits for itself |
-//! | 2 | `strace` | describes calls and loaded files, for traces |
+//! | 2 | `strace`, `dependencies` | describes calls and loaded files, for traces; records the host's files that a run uses |
 //! | 3 | `kernel` | `Kernel`, and the start of a program |
 //! | 4 | `handler` | the dispatch table, and a file of handlers for each area |
 //! | 5 | `scheduler`, `noop` | the run loop; calls without side effects, which a process handles on its fast path |
 //! | 5 | `run`, `unsupported`, `meter` | the entry point on Linux; the stub for other platforms; the overhead of supervision |
 
+#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux records them"))]
+mod dependencies;
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux resolves names"))]
 mod dns;
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux has a sandbox"))]
@@ -116,14 +118,16 @@ cfg_if::cfg_if! {
 
         pub use machine_disk::MachineDisk;
         pub use run::run;
+        pub use sandbox::has_namespaces;
         pub use host::{allow_unconfined, check_host};
     } else {
         mod unsupported;
 
-        pub use unsupported::{MachineDisk, allow_unconfined, check_host, run};
+        pub use unsupported::{MachineDisk, allow_unconfined, check_host, has_namespaces, run};
     }
 }
 
+pub use dependencies::Dependencies;
 pub use dns::Hosts;
 pub use machine_files::{backdate, copy_tree, remove_tree};
 pub use program::{

@@ -15,6 +15,18 @@ use crate::{MachineFiles, Program};
 /// When every machine booted, in Unix seconds. It is the modification time of the files that a machine starts with.
 pub(crate) const BOOT_TIME: u64 = 1_766_361_600;
 
+/// The home directory on every machine.
+pub(crate) const HOME: &str = "/retrial/home";
+
+/// A machine's own directories: the path, the name in its private directory, and the mode.
+pub(crate) const PRIVATE: [(&str, &str, u32); 5] = [
+    ("/tmp", "tmp", 0o1777),
+    (HOME, "home", 0o755),
+    ("/dev/shm", "shm", 0o1777),
+    ("/var/tmp", "var-tmp", 0o1777),
+    ("/run", "run", 0o755),
+];
+
 /// How a source was checked out. A machine sees the modes that the umask 022 would have given.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Checkout {
@@ -59,8 +71,21 @@ pub(crate) const INHERITED_VARIABLES: [(&str, &[&str]); 9] = [
 impl MachineFiles {
     /// A machine without a source and without inherited variables.
     pub fn new(private: PathBuf) -> Self {
-        let (unlisted, inherited, provided, attached) = Default::default();
-        MachineFiles { private, source: None, unlisted, inherited, provided, attached }
+        let (unlisted, inherited, provided, attached, dependencies) = Default::default();
+        MachineFiles {
+            private,
+            source: None,
+            unlisted,
+            inherited,
+            provided,
+            attached,
+            dependencies,
+        }
+    }
+
+    /// Returns the host's directories behind those that the machine may write to, other than its working directory.
+    pub fn own_directories(&self) -> impl Iterator<Item = PathBuf> {
+        PRIVATE.iter().map(|(_, name, _)| self.private.join(name))
     }
 
     /// Inherits the variables of this process with which programs find their interpreters and libraries.

@@ -21,6 +21,7 @@ use crate::{
         arguments::{Fd, Ptr},
         file::{FileRef, Named},
     },
+    dependencies::Access,
     errno::Errno,
     files::{self, link_to},
     hardware::{Content, content, is_missing},
@@ -130,6 +131,7 @@ impl<'a> Paths<'a> {
             self.starting_directory(directory)?.join(path)
         };
         let normal = normalise(&whole);
+        self.sandbox.depend_on(&normal, Access::Lookup);
         // Most paths have no link, and need only this one call.
         if !normal.starts_with("/proc") {
             let flags = if follows { OFlags::empty() } else { OFlags::NOFOLLOW };
@@ -189,6 +191,7 @@ impl<'a> Paths<'a> {
             } else if done.parent() == Some(host_proc) {
                 return Err(Errno(libc::ENOENT));
             }
+            self.sandbox.depend_on(&done, Access::Lookup);
             if left.is_empty() && !follows {
                 break;
             }
@@ -208,6 +211,16 @@ impl<'a> Paths<'a> {
             left.extend(target.iter().rev().map(Into::into));
         }
         Ok(Place::Path(done))
+    }
+
+    /// Records what the host has mapped for the current process, which execve(2) does without a further call.
+    #[allow(clippy::disallowed_methods, reason = "this is the host's procfs")]
+    pub fn depend_on_mappings(&self) {
+        let maps = fs::read_to_string(format!("/proc/{}/maps", self.tasks.process().id));
+        for line in maps.unwrap_or_default().lines() {
+            let path = line.find('/').map(|start| self.sandbox.machine_path(line[start..].into()));
+            path.inspect(|path| self.sandbox.depend_on(path, Access::Lookup));
+        }
     }
 
     /// access(2) and its kin. The host answers, unless it has another view of the file than the program.

@@ -31,6 +31,8 @@ pub struct MachineFiles {
     pub provided: Vec<(String, Vec<u8>)>,
     /// Further read-only directories, each with its machine path in `/retrial` and its path on the host.
     pub attached: Vec<(PathBuf, PathBuf)>,
+    /// Records the host's files that the program uses.
+    pub dependencies: Option<crate::Dependencies>,
 }
 
 /// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.

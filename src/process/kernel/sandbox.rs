@@ -26,7 +26,7 @@ use rustix::fs::{AtFlags, Mode, OFlags, ResolveFlags};
 
 use self::{
     environment::{ANCESTORS, WORKDIR},
-    layout::{IN_MEMORY, Layout},
+    layout::{IN_MEMORY, Layout, is_own_top_level},
     mounts::Mount,
 };
 pub(crate) use self::{
@@ -37,6 +37,7 @@ pub(crate) use self::{
 use crate::{
     Program,
     abi::USER,
+    dependencies::{Access, Dependencies},
     errno::Errno,
     files::{birth_time, is_unnamed},
     hardware::EMULATED_PREFIXES,
@@ -54,6 +55,11 @@ static HAS_NAMESPACES: LazyLock<bool> = LazyLock::new(|| {
     let root = Root { stage: "/dev".into(), steps: vec![Step::ReadOnly("/".into())], user: USER };
     root.probe().is_ok()
 });
+
+/// True if this host lets a program have user and mount namespaces.
+pub fn has_namespaces() -> bool {
+    *HAS_NAMESPACES
+}
 
 /// What [`Sandbox::start`] decides about a launch.
 pub(crate) struct Confined<'a> {
@@ -94,6 +100,7 @@ pub(crate) struct Sandbox {
     pub checkout: Checkout,
     /// The host's directory for what the machine keeps across restarts.
     pub private: PathBuf,
+    dependencies: Option<Dependencies>,
 }
 
 impl Sandbox {
@@ -108,6 +115,13 @@ impl Sandbox {
         crate::machine_files::create_directory(&program.files.private, 0o700)?;
         program.files.private = program.files.private.canonicalize()?;
         let tools = environment::complete(&mut program);
+        let dependencies = program.files.dependencies.clone();
+        if let Some(dependencies) = &dependencies {
+            // These have decided the machine's `PATH` and its mounts.
+            let needed =
+                tools.needed.iter().filter(|it| Some(*it) != program.files.source.as_ref());
+            needed.for_each(|path| dependencies.add(path.clone(), Access::Listing));
+        }
         let mut layout = Layout::new(&program, tools)?;
         let directory = layout.writable[0].path.clone();
         layout.hidden.extend(program.files.unlisted.iter().map(|name| directory.join(name)));
@@ -145,7 +159,13 @@ impl Sandbox {
         let _namespace = fs::File::open(format!("/proc/{}/ns/mnt", supervisor.first())).ok();
         let root_device = root.metadata()?.dev();
         let checkout = program.files.source.as_deref().map(Checkout::of).unwrap_or_default();
+        // Without an overlay, the working directory has all of the source. Attached files are made from other ones.
+        let has_copy = mounts.is_some() || program.files.copy_marker().exists();
+        if has_copy || !program.files.attached.is_empty() {
+            dependencies.iter().for_each(Dependencies::give_up);
+        }
         let sandbox = Sandbox {
+            dependencies,
             root,
             _namespace,
             mounts,
@@ -155,6 +175,7 @@ impl Sandbox {
             checkout,
             private: program.files.private.clone(),
         };
+        sandbox.depend_on(&file, Access::Lookup);
         sandbox.configure_fast_path(&supervisor, &program)?;
         Ok((supervisor, sandbox))
     }
@@ -162,7 +183,11 @@ impl Sandbox {
     /// Tells the fast path which files are [`Area::External`].
     fn configure_fast_path(&self, supervisor: &Supervisor, program: &Program) -> io::Result<()> {
         let mut except = EMULATED_PREFIXES.map(Path::new).to_vec();
-        if self.mounts.is_some() {
+        if self.dependencies.is_some() {
+            // Every lookup has to be recorded.
+            let none = ExternalFiles { except: &[Path::new("/")], devices: &[], before: 0 };
+            return supervisor.set_external(&none);
+        } else if self.mounts.is_some() {
             // The host's answer counts only where its paths are the machine's, and no device tells its files from the source's.
             except.extend(["/dev", "/retrial", "/run", "/tmp", "/var/"].map(Path::new));
             let venv = self.source_path(Path::new(packages::VENV));
@@ -189,6 +214,20 @@ impl Sandbox {
         let made = birth_time(&fs::metadata(&program.files.private)?).unwrap_or_default();
         let before = made.as_secs().saturating_sub(EXTERNAL_AGE_MARGIN);
         supervisor.set_external(&ExternalFiles { except: &except, devices: &devices, before })
+    }
+
+    /// True if the host's files that the program uses are recorded.
+    pub fn records_dependencies(&self) -> bool {
+        self.dependencies.is_some()
+    }
+
+    /// Records the host's file behind an absolute machine path, if there is one.
+    pub fn depend_on(&self, path: &Path, access: Access) {
+        let Some(dependencies) = &self.dependencies else { return };
+        let is_host = self.is_borrowed(path) || !(self.is_writable(path) || is_own_top_level(path));
+        if let Some(host) = self.source_path(path).or_else(|| is_host.then(|| path.into())) {
+            dependencies.add(host, access);
+        }
     }
 
     /// Converts a path that the host's procfs gives for one of the program's files.

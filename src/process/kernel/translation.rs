@@ -343,6 +343,10 @@ fn is_public_read(flags: i32, found: &fs::Metadata) -> bool {
 /// path on the host, and look for its interpreter there, so `#!` is followed here.
 pub(crate) fn exec(paths: Paths, call: &Syscall) -> Result<Injected, Errno> {
     let mut injected = Injected::from(call);
+    if let Some((operand, _)) = operands(call).filter(|_| paths.sandbox.records_dependencies()) {
+        // The lookup records it, also if it is missing.
+        let _ = resolve(paths, call, operand);
+    }
     let (Some(mounts), Some((operand @ Operand { path: Some(index), .. }, _))) =
         (&paths.sandbox.mounts, operands(call))
     else {

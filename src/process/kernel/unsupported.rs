@@ -51,3 +51,8 @@ pub fn allow_unconfined() {}
 pub fn check_host() -> Result<Repeatability, HostError> {
     Err(HostError::Platform)
 }
+
+/// Returns false: no program runs in virtual time here.
+pub fn has_namespaces() -> bool {
+    false
+}

@@ -52,11 +52,8 @@ pub fn cached(
     key: impl Hash,
     make: impl FnOnce(&Path) -> Result<(), CacheError>,
 ) -> Result<PathBuf, CacheError> {
-    let mut hasher = DefaultHasher::new();
-    // Another build of Retrial may make it differently.
-    (key, version_of(&std::env::current_exe().unwrap_or_default())).hash(&mut hasher);
     let (cache, _lock) = cached_directory(kind)?;
-    let entry = cache.join(format!("{:016x}", hasher.finish()));
+    let entry = cache.join(name_of(key));
     let failures = || FAILURES.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(why) = failures().get(&entry) {
         return Err(CacheError::Failed(why.clone()));
@@ -76,6 +73,26 @@ pub fn cached(
     }
     mark_as_used(&entry)?;
     Ok(entry)
+}
+
+/// Reads the entry of this kind with this key, if there is one. If `read` returns `None`, the entry is stale and is removed.
+pub(crate) fn read_cached<T>(
+    kind: &str,
+    key: impl Hash,
+    read: impl FnOnce(&Path) -> Option<T>,
+) -> Option<T> {
+    let (cache, _lock) = cached_directory(kind).ok()?;
+    let entry = Some(cache.join(name_of(key))).filter(|entry| entry.join(USED).exists())?;
+    let result = read(&entry);
+    let _ = if result.is_some() { mark_as_used(&entry) } else { fs::remove_file(entry.join(USED)) };
+    result
+}
+
+fn name_of(key: impl Hash) -> String {
+    let mut hasher = DefaultHasher::new();
+    // Another build of Retrial may make it differently.
+    (key, version_of(&std::env::current_exe().unwrap_or_default())).hash(&mut hasher);
+    format!("{:016x}", hasher.finish())
 }
 
 /// Keeps an entry from being evicted for the next hour.

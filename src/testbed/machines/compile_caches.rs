@@ -46,9 +46,8 @@ pub(crate) fn record(program: &mut Program) -> io::Result<()> {
 /// Removes Python's cache if the program has written a module, since another member may write other content at the same time.
 pub(crate) fn discard_unsafe(program: &Program) -> io::Result<()> {
     let cache = own_files_of(program).join(CACHES[0].1);
-    let mut private = ["tmp", "home", "var-tmp", "shm", "run"].iter();
     let has_module = has_written_module(&program.directory, program.files.source.as_deref(), 0)
-        || private.any(|name| has_written_module(&program.files.private.join(name), None, 0));
+        || program.files.own_directories().any(|tree| has_written_module(&tree, None, 0));
     let is_plain = |path: &Path| path.symlink_metadata().is_ok_and(|found| found.is_dir());
     match has_module && is_plain(&own_files_of(program)) && is_plain(&cache) {
         true => retrial_kernel::remove_tree(&cache),

@@ -1,10 +1,10 @@
-//! The host's directories behind the machines of a trial. They are private, and do not outlive it.
+//! The host's directories behind the machines of a trial. They are private, and outlive it only if they are saved.
 #![allow(clippy::disallowed_methods, reason = "a real program has real files")]
 
 use std::{
     collections::BTreeMap,
     fs::{self, DirBuilder, Permissions},
-    hash::{DefaultHasher, Hash as _, Hasher as _},
+    hash::{DefaultHasher, Hash, Hasher as _},
     io::{self, Write as _},
     os::unix::{
         fs::{DirBuilderExt as _, PermissionsExt as _},
@@ -15,13 +15,28 @@ use std::{
     sync::{Arc, Once},
 };
 
-use retrial_kernel::{HostError, MachineFiles, Program, Repeatability, host_command, remove_tree};
+use retrial_kernel::{
+    Dependencies, HostError, MachineFiles, Program, Repeatability, has_namespaces, host_command,
+    remove_tree,
+};
 use retrial_plan::Plan;
 
-use crate::copy::copy_layer;
+use crate::{
+    cache::{cached, read_cached},
+    copy::copy_layer,
+};
 
 /// What a machine inherits of another's private directory: what is on its disk, and the kernel's notes on those files.
 const INHERITED: [&str; 6] = ["tmp", "home", "var-tmp", "copied", "stubs", "mtimes"];
+
+/// The kind of the cache's entries with the directories of a trial, and their two further files.
+const SAVED: &str = "setup";
+const MANIFEST: &str = "manifest";
+const NOTE: &str = "note";
+
+/// The prefixes of a machine's working directory and of its private one.
+const WORK: &str = "work-";
+const SYSTEM: &str = "system-";
 
 /// Removes a directory if standard input ends without a line, that is, if this process dies. Programs may still be
 /// writing to it at first, and may have made parts of it read-only.
@@ -70,6 +85,8 @@ pub struct TrialDirectories {
     janitor: Child,
     /// By machine, the earlier trial and the machine in it whose files it begins with.
     origins: BTreeMap<String, (Arc<TrialDirectories>, String)>,
+    /// Set if they are to be saved.
+    dependencies: Option<Dependencies>,
 }
 
 impl TrialDirectories {
@@ -97,7 +114,12 @@ impl TrialDirectories {
                 created => created?,
             }
             let janitor = spawn_janitor(&trial).inspect_err(|_| drop(fs::remove_dir(&trial)))?;
-            return Ok(TrialDirectories { trial, janitor, origins: BTreeMap::new() });
+            return Ok(TrialDirectories {
+                trial,
+                janitor,
+                origins: BTreeMap::new(),
+                dependencies: None,
+            });
         }
         Err(io::ErrorKind::AlreadyExists.into())
     }
@@ -111,7 +133,7 @@ impl TrialDirectories {
     fn paths(&self, machine: &str) -> [PathBuf; 2] {
         // No two names give the same directory, and none leads out of the trial's.
         let name = machine.replace('+', "+2B").replace('/', "+2F");
-        ["work", "system"].map(|kind| self.trial.join(format!("{kind}-{name}")))
+        [WORK, SYSTEM].map(|prefix| self.trial.join(format!("{prefix}{name}")))
     }
 
     /// Returns the directory that stores a machine's working directory, and the rest of its file system. Both are
@@ -120,17 +142,78 @@ impl TrialDirectories {
         let [directory, private] = self.paths(machine);
         if let Some((earlier, origin)) = self.origins.get(machine).filter(|_| !directory.exists()) {
             let [work, system] = earlier.paths(origin);
-            DirBuilder::new().recursive(true).mode(0o700).create(&private)?;
-            let mut names = INHERITED.iter().filter(|it| system.join(it).exists());
-            names.try_for_each(|it| copy_layer(&system.join(it), &private.join(it)))?;
+            copy_inherited(&system, &private)?;
             // A restart must not take a partial copy for a whole one.
             copy_layer(&work, &directory).inspect_err(|_| drop(remove_tree(&directory)))?;
         } else if !directory.exists() {
             fs::create_dir(&directory)?;
             fs::set_permissions(&directory, Permissions::from_mode(0o755))?;
         }
-        Ok((directory, MachineFiles::new(private).inheriting()))
+        let dependencies = self.dependencies.clone();
+        Ok((directory, MachineFiles { dependencies, ..MachineFiles::new(private).inheriting() }))
     }
+
+    /// Records the host's files that its machines use, so that it can be saved.
+    #[must_use]
+    pub fn recording(mut self) -> Self {
+        self.dependencies = Some(Dependencies::begin());
+        self
+    }
+
+    /// Keeps the files of its stopped machines in the user's cache, with a note. `key` must have all else that they depend on.
+    /// A failure costs only the time to make them again, so it is not reported.
+    pub fn save(&self, key: impl Hash, note: &str) {
+        let Some(manifest) = self.dependencies.as_ref().and_then(Dependencies::manifest) else {
+            return tracing::debug!(
+                "not cached: its files are not all known, or have just changed"
+            );
+        };
+        let saved = cached(SAVED, with_host(key), |entry| {
+            // They may have secrets.
+            fs::set_permissions(entry, Permissions::from_mode(0o700))?;
+            copy_machines(&self.trial, entry)?;
+            fs::write(entry.join(MANIFEST), manifest)?;
+            Ok(fs::write(entry.join(NOTE), note)?)
+        });
+        tracing::debug!(?saved);
+    }
+
+    /// Returns a copy of the directories that were saved with this key, and their note; `None` unless all of the host's files
+    /// that their machines have used are as they were.
+    pub fn restore(plan: &Plan, seed: u64, key: impl Hash) -> Option<(Self, String)> {
+        let directories = Self::new(plan, seed).ok()?;
+        let note = read_cached(SAVED, with_host(key), |entry| {
+            Dependencies::are_unchanged(&fs::read(entry.join(MANIFEST)).ok()?).then_some(())?;
+            copy_machines(entry, &directories.trial).ok()?;
+            fs::read_to_string(entry.join(NOTE)).ok()
+        })?;
+        Some((directories, note))
+    }
+}
+
+/// Adds what machines get from this process, and what decides how their files are stored.
+fn with_host(key: impl Hash) -> impl Hash {
+    let variables = MachineFiles::new(PathBuf::new()).inheriting().inherited;
+    (key, variables, std::env::current_dir().ok(), std::env::temp_dir(), has_namespaces())
+}
+
+fn copy_machines(from: &Path, to: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        let is = |prefix: &str| name.as_encoded_bytes().starts_with(prefix.as_bytes());
+        if is(WORK) {
+            copy_layer(&from.join(&name), &to.join(&name))?;
+        } else if is(SYSTEM) {
+            copy_inherited(&from.join(&name), &to.join(&name))?;
+        }
+    }
+    Ok(())
+}
+
+fn copy_inherited(from: &Path, to: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(to)?;
+    let mut names = INHERITED.iter().filter(|name| from.join(name).exists());
+    names.try_for_each(|name| copy_layer(&from.join(name), &to.join(name)))
 }
 
 fn spawn_janitor(directory: &Path) -> io::Result<Child> {

@@ -1,9 +1,12 @@
 //! The list of all kinds of sink, and the calls whose results have to be combined.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
-use retrial_plan::Plan;
+use retrial_plan::{Plan, ServerKind};
 
 use crate::context::{Context, StartError};
 use crate::dialogue::{Dialogue, Turns};
@@ -32,6 +35,16 @@ impl Prepared {
             Box::new(crate::sqlite::start),
             crate::file::except(crate::sqlite::claims),
         ]))
+    }
+
+    /// Returns the prepared data directories of the plan's servers. Each path changes with all that its data depends on.
+    pub fn templates(plan: &Plan) -> Vec<Result<PathBuf, String>> {
+        let all = plan.servers.values().filter_map(|server| match server.kind? {
+            ServerKind::Postgres => Some(crate::postgres::template(plan, server)),
+            ServerKind::Mysql => Some(crate::mysql::template(plan, server)),
+            ServerKind::Redis | ServerKind::Mongodb => None,
+        });
+        all.map(|template| template.map(|(_, data)| data)).collect()
     }
 
     /// Creates the sinks in the simulation.

@@ -90,6 +90,9 @@ impl Kernel {
         }
         let closed = self.process_mut().descriptors.close_on_exec();
         self.release_all(closed);
+        if self.sandbox.records_dependencies() {
+            self.paths().depend_on_mappings();
+        }
         self.tasks.on_exec(id, call.thread);
         Ok(())
     }

@@ -38,6 +38,7 @@ impl Metadata<'_> {
         capacity: usize,
     ) -> Result<Option<(Vec<u8>, u64)>, Errno> {
         let path = self.paths().path_behind(directory)?;
+        self.sandbox.depend_on(&path, crate::dependencies::Access::Listing);
         let area = self.sandbox.area(&path, rustix::fs::fstat(directory)?.st_dev);
         let from = rustix::fs::tell(directory)?;
         let end = if path.starts_with("/proc") { END_IN_PROCFS } else { END_OF_DIRECTORY };

@@ -18,12 +18,13 @@ use super::{
     mounts::Mount,
     packages::{Packages, VENV, relocate, relocate_os, rewritten_files},
 };
-use crate::{Program, machine_files::INHERITED_VARIABLES};
+use crate::{
+    Program,
+    machine_files::{HOME, INHERITED_VARIABLES},
+};
 
 /// The working directory of every program.
 pub(super) const WORKDIR: &str = "/retrial/up3/up2/up1/workdir";
-
-pub(super) const HOME: &str = "/retrial/home";
 
 /// The parents of [`WORKDIR`], nearest first.
 pub(super) const ANCESTORS: [&str; 3] =

@@ -25,7 +25,7 @@ use retrial_trap::{Root, Step};
 
 use super::{
     environment::{
-        ANCESTORS, COMMANDS, HOME, Tools, WORKDIR, attached_mounts, is_executable, project_mounts,
+        ANCESTORS, COMMANDS, Tools, WORKDIR, attached_mounts, is_executable, project_mounts,
     },
     foreign,
     mounts::{Mount, STUBS},
@@ -34,7 +34,7 @@ use crate::{
     Program,
     abi::USER,
     hardware::fixed_files,
-    machine_files::{create_directory, remove_tree},
+    machine_files::{HOME, PRIVATE, create_directory, remove_tree},
 };
 
 /// The host's procfs. `/proc/self` leads there, because only procfs has links such as `exe` and `fd/3`.
@@ -43,16 +43,7 @@ pub(crate) const HOST_PROC: &str = "/proc/.host";
 /// Holds the mount points that are added to the [`ANCESTORS`].
 const LAYERS: &str = "/retrial/layers";
 
-/// The machine's own directories: the path, the name in its private directory, and the mode.
-const PRIVATE: [(&str, &str, u32); 5] = [
-    ("/tmp", "tmp", 0o1777),
-    (HOME, "home", 0o755),
-    ("/dev/shm", "shm", 0o1777),
-    ("/var/tmp", "var-tmp", 0o1777),
-    ("/run", "run", 0o755),
-];
-
-/// Those of them that are a tmpfs on Linux.
+/// Those of [`PRIVATE`] that are a tmpfs on Linux.
 pub(super) const IN_MEMORY: [&str; 2] = ["/dev/shm", "/run"];
 
 /// The directories of the root that are not the host's.
@@ -93,6 +84,11 @@ pub(super) struct Layout {
     /// The paths at which a rewritten file covers one of the virtual environment.
     pub rewritten: Vec<PathBuf>,
     tools: Tools,
+}
+
+/// True if an absolute machine path is in one of the directories of the root that are not the host's.
+pub(super) fn is_own_top_level(path: &Path) -> bool {
+    path.iter().nth(1).is_some_and(|top| OWN_TOP_LEVEL.iter().any(|own| top == *own))
 }
 
 /// Returns the scratch directory of a machine's overlay.
@@ -350,7 +346,7 @@ impl Steps {
         for entry in fs::read_dir("/")? {
             let entry = entry?;
             let (path, kind) = (entry.path(), entry.file_type()?);
-            if OWN_TOP_LEVEL.iter().any(|own| entry.file_name() == *own) {
+            if is_own_top_level(&path) {
                 continue;
             }
             if kind.is_symlink() {

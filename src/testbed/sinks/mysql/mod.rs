@@ -32,9 +32,9 @@ mod session;
 mod table;
 mod value;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use retrial_plan::{Plan, ServerKind};
+use retrial_plan::{Plan, ServerKind, ServerPlan};
 
 use crate::installed::prepare_each;
 use crate::relational::{servers, template};
@@ -42,9 +42,15 @@ use crate::sink::{Factory, SetupError};
 
 pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
     let prepared = prepare_each(plan, ServerKind::Mysql, |server| {
-        let (executable, folder) = (installed::find()?, Path::new(&plan.folder));
-        let data = template::prepare(&installed::RECIPE, &executable, server, folder)?;
+        let (executable, data) = template(plan, server)?;
         Ok((installed::command(&executable, server), data))
     })?;
     Ok(servers::factory::<relay::Relay>(prepared))
+}
+
+/// Returns the executable of a server, and its prepared data directory.
+pub(crate) fn template(plan: &Plan, server: &ServerPlan) -> Result<(PathBuf, PathBuf), String> {
+    let (executable, folder) = (installed::find()?, Path::new(&plan.folder));
+    let data = template::prepare(&installed::RECIPE, &executable, server, folder)?;
+    Ok((executable, data))
 }

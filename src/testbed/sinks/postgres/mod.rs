@@ -27,9 +27,9 @@ mod session;
 mod startup;
 mod template;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use retrial_plan::{Plan, ServerKind};
+use retrial_plan::{Plan, ServerKind, ServerPlan};
 
 use self::{relay::Relay, template::RECIPE};
 use crate::sink::{Factory, SetupError};
@@ -37,9 +37,7 @@ use crate::{installed::prepare_each, relational};
 
 pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
     let prepared = prepare_each(plan, ServerKind::Postgres, |server| {
-        let executable = installed::find()?;
-        let data =
-            relational::template::prepare(&RECIPE, &executable, server, Path::new(&plan.folder))?;
+        let (executable, data) = template(plan, server)?;
         Ok((installed::command(&executable, server), data))
     })?;
     Ok(Box::new(|context| {
@@ -52,4 +50,11 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
         });
         relational::servers::factory::<Relay>(prepared.collect())(context)
     }))
+}
+
+/// Returns the executable of a server, and its prepared data directory.
+pub(crate) fn template(plan: &Plan, server: &ServerPlan) -> Result<(PathBuf, PathBuf), String> {
+    let (executable, folder) = (installed::find()?, Path::new(&plan.folder));
+    let data = relational::template::prepare(&RECIPE, &executable, server, folder)?;
+    Ok((executable, data))
 }

@@ -4,6 +4,7 @@ mod attribute;
 mod chaos;
 mod drive;
 mod links;
+mod memo;
 mod messages;
 mod run;
 mod serial;

@@ -1,21 +1,25 @@
-//! Runs the commands of `[setup]` in a trial of their own, and keeps its files for all other trials of this process.
+//! Runs the commands of `[setup]` in a trial of their own, and keeps its files for all other trials. Later commands
+//! find them in the user's cache, until a file changes that the commands or their servers have used.
 //!
 //! Each machine and topic changes the timing of that trial, and with it the data. A cached result must be that of a new
 //! process, so it is shared only if the trial's whole plan is equal. To share it widely, the commands first get little of
 //! the scenario, and begin again with more if they ask for it.
 
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock};
 
 use retrial_checker::{Trial, TrialEnd};
-use retrial_env::{Lock, WallTime};
+use retrial_env::WallTime;
 use retrial_history::{ClientEvent, PROGRAM_FAILED, ProgramEvent, Recorder};
 use retrial_machines::TrialDirectories;
 use retrial_model::Model;
 use retrial_plan::{End, Plan, ProducerPlan, RunPlan, ServiceCall, ServicePlan, Span};
 use retrial_programs::Observations;
-use retrial_sinks::SetupError;
+use retrial_sinks::{Prepared, SetupError};
 
-use super::drive::{Driven, SETUP, Scope, Stage};
+use super::{
+    drive::{Driven, SETUP, Scope, Stage},
+    memo::Memo,
+};
 
 /// Runs a plan with a seed.
 pub(super) type Runner = fn(&Arc<Plan>, u64, Stage) -> (Trial, Observations);
@@ -35,16 +39,17 @@ const MARKER: &str = "retrial: the next set-up command";
 /// Its arguments are the marker and the commands.
 const SCRIPT: &str = r#"for each; do echo "$0"; sh -ec "$each"; done"#;
 
-/// The most snapshots that are kept.
-const MAX_CACHED: usize = 16;
+/// The note of a cached trial that has exceeded its scope. Any other is the duration and the servers, one on each line.
+const EXCEEDED: &str = "exceeded";
 
-type Cached = (Plan, Scope, Arc<OnceLock<Arc<Snapshot>>>);
-static CACHE: LazyLock<Lock<Vec<Cached>>> = LazyLock::new(Lock::default);
+/// The results by plan and scope; `None` for commands that exceed it.
+type Taken = Memo<(Plan, Scope), Option<Arc<Snapshot>>>;
+static TAKEN: LazyLock<Taken> = LazyLock::new(Memo::new);
 
 /// The result of the commands.
 #[derive(Default)]
 pub(super) struct Snapshot {
-    /// `None` if they have failed, or were ended early.
+    /// `None` if they have failed.
     directories: Option<Arc<TrialDirectories>>,
     /// The servers that they may have changed.
     servers: Vec<String>,
@@ -53,6 +58,7 @@ pub(super) struct Snapshot {
     output: Vec<String>,
     /// What each trial repeats: an escape from the simulation, and the lines of a failed command.
     events: Vec<ProgramEvent>,
+    /// What they asked for, if they have failed.
     observations: Observations,
     /// Their duration, rounded up to whole minutes.
     millis: i64,
@@ -65,29 +71,12 @@ pub(super) fn snapshot(plan: &Plan, run: Runner) -> Option<Arc<Snapshot>> {
     }
     let whole = derived(plan, Scope::All);
     // What the commands do to a real server must not be repeated.
-    for scope in [Scope::Stores, Scope::Peers].into_iter().filter(|_| plan.is_repeatable()) {
-        let part = derived(plan, scope);
-        if part == whole {
-            break;
-        }
-        let snapshot = cached(&part, scope, run);
-        if !scope.is_exceeded(&part, &snapshot.observations) {
-            return Some(snapshot);
-        }
-    }
-    Some(cached(&whole, Scope::All, run))
-}
-
-fn cached(plan: &Plan, scope: Scope, run: Runner) -> Arc<Snapshot> {
-    let mut cache = CACHE.lock();
-    // The scope decides only whether a trial ends early.
-    let known = cache.iter().position(|it| it.0 == *plan && [scope, Scope::All].contains(&it.1));
-    let entry = known.map_or_else(|| (plan.clone(), scope, Arc::default()), |at| cache.remove(at));
-    let (scope, slot) = (entry.1, Arc::clone(&entry.2));
-    cache.insert(0, entry);
-    cache.truncate(MAX_CACHED);
-    drop(cache);
-    Arc::clone(slot.get_or_init(|| Arc::new(Snapshot::take(plan, scope, run))))
+    let scopes = [Scope::Stores, Scope::Peers].into_iter().filter(|_| plan.is_repeatable());
+    let parts =
+        scopes.map(|scope| (derived(plan, scope), scope)).take_while(|(part, _)| *part != whole);
+    parts.chain([(whole.clone(), Scope::All)]).find_map(|key| {
+        TAKEN.get(&key, || Snapshot::restore_or_take(&key.0, key.1, run).map(Arc::new))
+    })
 }
 
 /// Returns the plan whose only client runs the commands, without faults.
@@ -125,6 +114,7 @@ fn derived(plan: &Plan, scope: Scope) -> Plan {
         readers: Default::default(),
         callers: Default::default(),
         inputs: Default::default(),
+        contract: Default::default(),
         servers,
         steps: Vec::new(),
         chaos: None,
@@ -137,7 +127,10 @@ fn derived(plan: &Plan, scope: Scope) -> Plan {
         plan.topics.clear();
     }
     if scope == Scope::Stores {
-        plan.run.discovery = None;
+        // A discovery sets it for the topics that it lacks. Without it, the check shares this result.
+        if plan.run.discovery.take().is_some() {
+            plan.cluster.config.shift_remove("num.partitions");
+        }
         plan.cluster.names.clear();
         plan.services.clear();
         plan.servers.retain(|_, it| it.kind.is_some());
@@ -146,20 +139,52 @@ fn derived(plan: &Plan, scope: Scope) -> Plan {
 }
 
 impl Snapshot {
-    fn take(plan: &Plan, scope: Scope, run: Runner) -> Snapshot {
+    /// Returns `None` if the commands exceed the scope.
+    fn restore_or_take(plan: &Plan, scope: Scope, run: Runner) -> Option<Snapshot> {
+        let key = (format!("{plan:?}"), scope, Prepared::templates(plan));
+        let restored = plan.is_repeatable().then(|| TrialDirectories::restore(plan, SEED, &key));
+        if let Some((directories, note)) = restored.flatten() {
+            tracing::debug!(note, "the result of the set-up commands is cached");
+            let mut lines = note.lines();
+            let millis = lines.next().and_then(|first| first.parse().ok());
+            if millis.is_some() || note == EXCEEDED {
+                return Some(Snapshot {
+                    directories: Some(Arc::new(directories)),
+                    servers: lines.map(String::from).collect(),
+                    millis: millis?,
+                    ..Snapshot::default()
+                });
+            }
+        }
         let directories = match TrialDirectories::new(plan, SEED) {
+            Ok(directories) if plan.is_repeatable() => Arc::new(directories.recording()),
             Ok(directories) => Arc::new(directories),
             Err(why) => {
                 let failure = Some((SETUP.into(), why.to_string()));
-                return Snapshot { failure, ..Snapshot::default() };
+                return Some(Snapshot { failure, ..Snapshot::default() });
             }
         };
+        tracing::debug!("running the set-up commands");
         let (trial, observations) =
             run(&Arc::new(plan.clone()), SEED, Stage::Setup(Arc::clone(&directories), scope));
-        let mut snapshot = Snapshot { observations, ..Snapshot::default() };
-        if scope.is_exceeded(plan, &snapshot.observations) {
-            return snapshot;
+        if scope.is_exceeded(plan, &observations) {
+            directories.save(&key, EXCEEDED);
+            return None;
         }
+        let snapshot = Snapshot::of(&trial, observations, &directories);
+        if snapshot.failure.is_none() && snapshot.events.is_empty() {
+            directories
+                .save(&key, &format!("{}\n{}", snapshot.millis, snapshot.servers.join("\n")));
+        }
+        Some(snapshot)
+    }
+
+    fn of(
+        trial: &Trial,
+        observations: Observations,
+        directories: &Arc<TrialDirectories>,
+    ) -> Snapshot {
+        let (plan, mut snapshot) = (&*trial.plan, Snapshot { observations, ..Snapshot::default() });
         let model = Model::of(&trial.history);
         match &trial.end {
             TrialEnd::Finished | TrialEnd::Broken(_) => {
@@ -168,7 +193,7 @@ impl Snapshot {
                 let servers =
                     plan.servers.iter().filter(|(name, it)| it.kind.is_some() || is_used(name));
                 snapshot.servers = servers.map(|(name, _)| name.clone()).collect();
-                snapshot.directories = Some(directories);
+                snapshot.directories = Some(Arc::clone(directories));
                 snapshot.millis = (trial.virtual_time.as_secs() / 60 + 1).cast_signed() * 60_000;
                 let mut events = model.events_on(SETUP, ..).filter_map(|it| it.kind.program());
                 snapshot

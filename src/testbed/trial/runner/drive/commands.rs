@@ -13,7 +13,7 @@ use super::{Driver, Ended, POLL_INTERVAL};
 pub(in crate::runner) const SETUP: &str = "setup";
 
 /// How much of a plan the commands are given.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, PartialEq, Hash)]
 pub(in crate::runner) enum Scope {
     /// The servers with a kind.
     Stores,
