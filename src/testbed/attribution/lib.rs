@@ -40,7 +40,7 @@ mod tests;
 mod totals;
 
 pub use fold::{Attribution, Derived};
-pub use propose::{Proposal, hint, propose};
+pub use propose::{Inconclusive, Proposal, hint, propose};
 pub use serial::SerialRun;
 pub use terms::Terms;
 pub use totals::FinalLogs;

@@ -1,6 +1,5 @@
 //! Gets the contracts of a plan: for a check, and for `--write` and `--update` to save them.
 
-use retrial_history::Breach;
 use retrial_plan::{ContractPlan, Plan, matches_pattern};
 use retrial_trial::setup_of;
 
@@ -43,16 +42,12 @@ pub(crate) fn in_rounds(
     serial: Serial,
 ) -> Result<Stage, &'static str> {
     let stage = Stage::new(&paced(plan, serial)?, options);
-    let differs = matches!(
-        stage.require_no_breach(),
-        Err(CheckError::Breach { breach: Breach::Differs(_), .. })
-    );
-    if capacity(&stage.plan) > RECORDS && !stage.is_general() && !differs {
+    if stage.require_no_breach().is_err() {
+        return Ok(stage);
+    } else if capacity(&stage.plan) > RECORDS && !stage.is_general() {
         return in_rounds(plan, options, Serial::Full);
     }
-    if stage.require_no_breach().is_ok() {
-        stage.require_divisible()?;
-    }
+    stage.require_divisible()?;
     let has_unjudged = |stage: &Stage| stage.setup.contracts.values().any(|it| it.has_unjudged());
     if has_unjudged(&stage) && !has_unjudged(&Stage::new(plan, options)) {
         return Err("an output cannot be judged for more records");

@@ -9,7 +9,7 @@ use retrial_plan::{Action, End, EventName, GIVES_UP_WITHIN, Plan, Span, SpanRang
 
 use crate::faults::{Injection, step, when};
 use crate::space::{Dimension, Fault, Length, Load};
-use crate::stage::{BRIEF, MAX_LOAD, RECORDS, Stage, capacity};
+use crate::stage::{MAX_LOAD, RECORDS, Stage, capacity};
 
 /// The restart delay of a program that may be in a crash loop. A shorter one would only cost more starts.
 const CRASH_LOOP_RESTART: Span = Span::from_millis(50_000);
@@ -147,7 +147,7 @@ impl Round {
     /// True if its fault meets only records that even a brief serial run has.
     pub fn is_small(&self, stage: &Stage) -> bool {
         let input = self.input(stage).into_iter().map(|(records, _)| records).sum::<u64>();
-        stage.probe + input <= BRIEF
+        stage.probe + input <= retrial_trial::TRAINING_RECORDS
             && !matches!(self.fault(), Some(Fault::Backlog | Fault::HotKey))
     }
 

@@ -145,7 +145,7 @@ fn search(
     search.plan(pairs.len() + aimed.iter().map(|it| it.rounds.len()).sum::<usize>());
     let mut second = search.run(&aimed);
     second.retain(|it| aimed.iter().any(|own| own.round() == it.round()));
-    second.extend(search.run(&search.attempts(pairs, false)));
+    second.extend(search.run(&attempts(stage, pairs, false)));
     outcome.coverage.pairs.tried = second.iter().filter(|it| it.has_fired).count();
     let mut corpus = Corpus::new(plan.run.seed.wrapping_add(options.shard.index));
     for tried in tried.into_iter().chain(second) {
@@ -181,7 +181,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
     fn singles(&mut self, own: Vec<Round>, outcome: &mut Outcome) -> Vec<Tried> {
         let (mut long, short): (Vec<_>, Vec<_>) = own.into_iter().partition(Round::is_long);
         let without_faults = self.confirmed.clone();
-        let mut tried = self.run(&self.attempts(short, true));
+        let mut tried = self.run(&attempts(self.stage, short, true));
         let implied = long.extract_if(.., |long| {
             let failed = tried.iter().filter(|it| {
                 // Only a failure of the check makes the long form needless: it may hide another behind an accepted one.
@@ -201,7 +201,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         });
         let missed: Vec<_> = missed.collect();
         self.plan(missed.len());
-        let later = self.run(&self.attempts([missed, long].concat(), false));
+        let later = self.run(&attempts(self.stage, [missed, long].concat(), false));
         outcome.coverage.missed =
             later.iter().filter(|it| !it.has_fired).map(|it| it.round().clone()).collect();
         tried.extend(later);
@@ -214,16 +214,15 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
     fn with_all_members(&mut self, rounds: Vec<Round>) -> Vec<Tried> {
         self.plan(rounds.len());
         let stage = Arc::new(Stage { starts_all_members: true, ..Stage::clone(self.stage) });
-        let attempt =
-            |rounds| Attempt { stage: Arc::clone(&stage), rounds, seed: stage.plan.run.seed };
-        self.run(&Vec::from_iter(packs(&stage, rounds, false).into_iter().map(attempt)))
+        self.run(&attempts(&stage, rounds, false))
     }
 
     fn at_random(&mut self, mut corpus: Corpus, outcome: &mut Outcome) {
         self.progress.lock().1 = Progress::Random(0);
         let mut seed = self.stage.plan.run.seed;
         while !self.has_ended && self.advance(0).is_continue() {
-            let mut attempts = self.attempts(
+            let mut attempts = attempts(
+                self.stage,
                 (0..GENERATION).map_while(|_| corpus.vary(self.stage, self.options)).collect(),
                 false,
             );
@@ -293,15 +292,6 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         let _ = report(Progress::Results(&so_far));
     }
 
-    fn attempts(&self, rounds: Vec<Round>, is_first: bool) -> Vec<Attempt> {
-        let attempt = |rounds| Attempt {
-            stage: Arc::clone(self.stage),
-            rounds,
-            seed: self.stage.plan.run.seed,
-        };
-        packs(self.stage, rounds, is_first).into_iter().map(attempt).collect()
-    }
-
     /// Returns the results of all rounds or, if the search ends early, of the first ones.
     fn run(&mut self, packs: &[Attempt]) -> Vec<Tried> {
         let numbered: Vec<_> = packs.iter().enumerate().filter(|_| !self.has_ended).collect();
@@ -359,4 +349,9 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         }
         ControlFlow::Continue(())
     }
+}
+
+fn attempts(stage: &Arc<Stage>, rounds: Vec<Round>, is_first: bool) -> Vec<Attempt> {
+    let attempt = |rounds| Attempt { stage: Arc::clone(stage), rounds, seed: stage.plan.run.seed };
+    packs(stage, rounds, is_first).into_iter().map(attempt).collect()
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use retrial_checker::Trial;
 use retrial_history::{Setup, Standing};
 use retrial_plan::{End, Expectation, Guarantee, Plan, Span, Start, TextTemplate, TopicPlan};
-use retrial_trial::{keys_and_partitions, setup_of, without_faults};
+use retrial_trial::{TRAINING_RECORDS, keys_and_partitions, setup_of, without_faults};
 use retrial_types::SortedSet;
 
 use crate::claims::{Claim, Symptom, claims, for_each_output, is_under_test};
@@ -19,8 +19,6 @@ pub(crate) const BACKOFF: Span = Span::from_millis(10_000);
 pub(crate) const RESTART: Span = Span::from_millis(1_000);
 /// The records of each source in a full serial run, and so the most that a trial can send unless its contracts are general.
 pub(crate) const RECORDS: u64 = 240;
-/// The least records of each source in a brief serial run, which suffices for a general contract.
-pub(crate) const BRIEF: u64 = 40;
 /// The most records of each source in a trial with general contracts. More would leave too few trials for several cores.
 const GENERAL: u64 = 720;
 /// The least records of a burst: two for each of discovery's keys, so that their order matters.
@@ -317,7 +315,9 @@ pub(crate) fn paced(plan: &Plan, serial: Serial) -> Result<Plan, &'static str> {
             .flat_map(|producer| producer.headers.values())
             .all(|header| !header.0.contains("{i%"))
         && plan.contract.values().all(|contract| !contract.is_saved() || contract.is_general());
-    let brief = producers().map(|producer| 2 * producer.samples.len() as u64).fold(BRIEF, u64::max);
+    let brief = producers()
+        .map(|producer| 2 * producer.samples.len() as u64)
+        .fold(TRAINING_RECORDS, u64::max);
     let records = if is_brief { brief } else { RECORDS };
     let mut plan = plan.clone();
     plan.run.paced = true;

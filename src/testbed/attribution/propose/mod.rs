@@ -42,8 +42,16 @@ pub struct Proposal {
     pub disagreements: Vec<String>,
     /// Why the runs may show nothing but the rejection of their input, with the remedy.
     pub rejection: Option<String>,
-    /// True if slower runs may agree on more.
-    pub is_inconclusive: bool,
+    /// The outputs on which slower runs may agree.
+    pub inconclusive: Vec<Inconclusive>,
+}
+
+/// An output for which the runs give no entry.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Inconclusive {
+    output: String,
+    /// True if they disagree about whether it exists.
+    is_disagreement: bool,
 }
 
 /// Proposes the contract of a group or a caller. `backlog` runs one member with all records at once. It is called only if an
@@ -76,7 +84,7 @@ pub fn propose(
         .map_or_else(|| &plan.callers[name].effect, |group| &group.effect)
         .is_empty();
     let only_line = hints::only_line(&runs[0]).filter(|_| !has_effects);
-    let (mut disagreements, mut is_inconclusive) = (Vec::new(), false);
+    let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
     for output in names {
         let is_required = contract.level_of(output).is_some() || only_line == Some(output);
         let hint = hints::of_destination(runs, output).filter(|_| !is_required);
@@ -95,7 +103,9 @@ pub fn propose(
         let mut found = match proposer.propose(given_mask.clone()) {
             Ok(found) => found,
             Err(obstacle) => {
-                is_inconclusive |= hint.is_none();
+                let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
+                let own = Inconclusive { output: output.to_string(), is_disagreement };
+                inconclusive.extend(hint.is_none().then_some(own));
                 match obstacle {
                     Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
                     Obstacle::Disagreement(why) | Obstacle::Other(why) => {
@@ -144,7 +154,7 @@ pub fn propose(
     });
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
-    Proposal { contract, disagreements, rejection, is_inconclusive }
+    Proposal { contract, disagreements, rejection, inconclusive }
 }
 
 /// Keeps each mask that an outdated contract has in this output, as long as it still matches. Its owner may have written it.

@@ -20,4 +20,5 @@ pub use run::{
     run_fork, run_observed, run_traced, run_trial, run_trial_with_messages, setup_of,
     without_faults,
 };
+pub use serial::TRAINING_RECORDS;
 pub use sweep::{Job, sweep};

@@ -79,7 +79,7 @@ fn run_on_new_thread(
     is_traced: bool,
 ) -> (Trial, Vec<Message>, Observations) {
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
-    let Learnt { terms, caches } = learnt(plan, run_serially);
+    let Learnt { terms, caches, .. } = learnt(plan, run_serially);
     let mode = Mode {
         terms,
         caches,

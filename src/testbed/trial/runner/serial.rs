@@ -5,13 +5,13 @@ use std::{
     cell::LazyCell,
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, LazyLock, OnceLock},
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
-use retrial_attribution::{Proposal, SerialRun, Terms, propose};
+use retrial_attribution::{Inconclusive, Proposal, SerialRun, Terms, propose};
 use retrial_checker::{Trial, TrialEnd};
-use retrial_env::{Lock, WallTime};
+use retrial_env::WallTime;
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_machines::StartCaches;
 use retrial_model::Model;
@@ -21,6 +21,7 @@ use retrial_plan::{
     Start, Trigger,
 };
 
+use super::memo::Memo;
 use crate::workload::Schedule;
 
 /// By group or caller.
@@ -31,6 +32,8 @@ pub(super) type AllTerms = BTreeMap<String, Arc<Terms>>;
 pub(super) struct Learnt {
     pub terms: AllTerms,
     pub caches: StartCaches,
+    /// What remains inconclusive at either pace.
+    pub irregular: Vec<(String, Inconclusive)>,
 }
 
 /// Runs a plan with a seed, a schedule and the wall time of its start.
@@ -50,31 +53,9 @@ const MAX_RECORDS: u64 = 2_000;
 /// Plans whose idle timeouts are at most this share their serial runs, which have the default.
 const SHARED_IDLE_TIMEOUT: Duration = Duration::from_secs(720);
 
-/// The most plans whose terms are kept.
-const MAX_CACHED: usize = 16;
-
-/// The most records of each source in the run from which the start caches are made. The brief serial runs of a check have as
-/// many, so its full ones need no further run and no further class archive.
-const TRAINING_RECORDS: u64 = 40;
-
-/// The latest results of a function, each of which only one thread computes.
-struct Memo<K, V>(Lock<Vec<(K, Arc<OnceLock<V>>)>>);
-
-impl<K: PartialEq + Clone, V: Clone> Memo<K, V> {
-    fn new() -> Self {
-        Memo(Lock::default())
-    }
-
-    fn get(&self, key: &K, compute: impl FnOnce() -> V) -> V {
-        let mut all = self.0.lock();
-        let at = all.iter().position(|(known, _)| known == key);
-        let slot = at.map(|at| all.remove(at).1).unwrap_or_default();
-        all.insert(0, (key.clone(), Arc::clone(&slot)));
-        all.truncate(MAX_CACHED);
-        drop(all);
-        slot.get_or_init(compute).clone()
-    }
-}
+/// The most records of each source in the run from which the start caches are made. A plan with as many needs no further run,
+/// and shares its class archive with those that have more.
+pub const TRAINING_RECORDS: u64 = 40;
 
 /// A first serial run, and the start caches that are made from it.
 type Training = Result<(Arc<Trial>, StartCaches), String>;
@@ -177,15 +158,15 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         Ok(training) => training,
         Err(why) => return failed(why),
     };
-    let mut all = AllTerms::new();
-    for (slow, (silence, tail)) in [false, true].into_iter().zip(PACES).skip(is_slow.into()) {
+    let at_pace = |slow: bool| {
+        let (silence, tail) = PACES[usize::from(slow)];
         let first = match (&key.0, slow) == (plan, is_slow) {
             true => Arc::clone(&training),
             false => trial(plan, false, (silence, tail), &caches),
         };
         let second = LazyCell::new(|| trial(plan, true, (silence.mul_f64(1.3), tail), &caches));
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
-        let mut is_inconclusive = false;
+        let (mut all, mut inconclusive) = (AllTerms::new(), Vec::new());
         for name in names {
             let read = |trial: &Trial| SerialRun::of(&trial.history, plan, name);
             let of_second = || saved(name).is_none().then(|| failure(&second, name)).flatten();
@@ -199,7 +180,8 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                 (None, None) => {
                     let mut runs = [read(&first), read(&second)];
                     let proposal = propose(plan, name, &mut runs, || read(&backlog));
-                    is_inconclusive |= proposal.is_inconclusive;
+                    inconclusive
+                        .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
                     match proposal {
                         Proposal { disagreements, .. } if !disagreements.is_empty() => {
                             Terms::breached(Breach::Disagrees(disagreements))
@@ -213,11 +195,21 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             };
             all.insert(name.clone(), Arc::new(terms));
         }
-        if inputs == 0 || !is_inconclusive {
-            break;
-        }
+        (all, inconclusive)
+    };
+    let (terms, irregular) = at_pace(is_slow);
+    // Slow runs of many records take long, so they are made only if the pace matters for a few.
+    let of_few = || {
+        let key = (key.0.clone(), names.to_vec());
+        LEARNT.get(&key, || learn(&key.0, &key.1, run)).irregular
+    };
+    if is_slow || inputs == 0 || irregular.is_empty() || (key.0 != *plan && of_few() == irregular) {
+        return Learnt { terms, caches, irregular };
     }
-    Learnt { terms: all, caches }
+    match at_pace(true) {
+        (_, remaining) if remaining == irregular => Learnt { terms, caches, irregular },
+        (terms, _) => Learnt { terms, caches, irregular: Vec::new() },
+    }
 }
 
 /// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.
