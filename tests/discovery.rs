@@ -26,7 +26,11 @@ impl Project {
     /// Returns all that a check prints, which has to end with this exit code.
     #[track_caller]
     fn check(&self, code: i32, arguments: &[&str]) -> String {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
+        self.check_with(Command::new(env!("CARGO_BIN_EXE_retrial")), code, arguments)
+    }
+
+    #[track_caller]
+    fn check_with(&self, mut command: Command, code: i32, arguments: &[&str]) -> String {
         command.current_dir(self.0.path()).arg("check").args(arguments);
         let output = command.arg("--").arg(python()).arg("main.py").output().unwrap();
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
@@ -220,6 +224,30 @@ fn brokers_and_mail_servers_accept_production_settings() {
 }
 
 #[test]
+#[ignore = "needs Python, PostgreSQL and MariaDB"]
+fn the_first_start_of_a_program_goes_on_with_the_databases_that_it_asks_for() {
+    let schema = "create table if not exists parcels (id text, depot int);";
+    let project = Project::new(&[CONSUMER, ("schema.sql", schema)]);
+    let sample = r#"{"topic": "paid", "payload": {"order_id": "order-7", "depot_id": 42}}"#;
+    fs::write(project.0.path().join("paid.jsonl"), sample).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
+    command.env("RETRIAL_LOG", "retrial_check::discover=debug");
+    let flags = [
+        "--records=paid.jsonl",
+        "--migrations=schema.sql",
+        "--env=MODE=stores",
+        "--env=DATABASE_URL=postgresql://post@localhost:15432/office",
+        "--env=MYSQL_HOST=vault",
+        "--write=found.toml",
+    ];
+    let printed = project.check_with(command, 0, &flags);
+    // The second trial fails its peers.
+    assert_eq!(printed.matches("discovery number=").count(), 2, "{printed}");
+    assert_has(&printed, &["postgres, database office", "At vault:3306: mysql, database archive"]);
+    assert_has(&project.read("found.toml"), &["table parcels", "table copies"]);
+}
+
+#[test]
 #[ignore = "needs Python and PostgreSQL"]
 fn a_database_gets_the_projects_migrations_and_a_foreign_key_is_not_varied() {
     let schema = "create table depots (id int primary key); insert into depots values (40 + 2);
@@ -390,5 +418,5 @@ fn an_error_path_that_writes_is_tried_with_all_members() {
 #[ignore = "needs Python"]
 fn records_that_change_no_final_value_do_not_pass_unasked() {
     let flags = ["--env=MODE=overwrites", "--value", SAMPLE, "--only=error", "--pairs=0"];
-    assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["their loss would not show"]);
+    assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["a lost write would not show"]);
 }

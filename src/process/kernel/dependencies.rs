@@ -138,7 +138,9 @@ mod tests {
         fs::write(path("read"), "one").unwrap();
         let record = |began| {
             let dependencies = Dependencies { began, ..Dependencies::begin() };
-            ["", "read", "missing"].map(|name| dependencies.add(path(name), Access::Lookup));
+            for name in ["", "read", "missing"] {
+                dependencies.add(path(name), Access::Lookup);
+            }
             dependencies.add(path("listed"), Access::Listing);
             dependencies.manifest()
         };

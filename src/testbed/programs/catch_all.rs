@@ -1,24 +1,27 @@
 //! Accepts a program's connections to addresses that the plan lacks, while its scenario is being discovered.
 //!
-//! Each is passed on to a broker or to a catch-all service once its protocol shows, so one trial finds all such peers. A
-//! real server has to start before the program does, so it takes another trial.
+//! Each is passed on to a broker or to a catch-all service once its protocol shows, so one trial finds all such peers. One
+//! to a database waits until the trial has started that server.
 
 use std::{io, sync::Arc, time::Duration};
 
 use retrial_env::{Address, BoxFuture, Env, Listener, Network, Stream};
 use retrial_machines::bootstrap;
 use retrial_plan::{Discovery, Plan, ServerKind, ServiceKind};
+use retrial_sinks::RETRY_INTERVAL;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 
-use crate::handshake::{Handshake, MAX_OPENING_BYTES, Protocol};
+use crate::handshake::{Handshake, MAX_OPENING_BYTES, Protocol, without_postgres_preamble};
+use crate::probe::{Probes, Route};
 
 /// A client that is silent for this long is taken to wait for the server.
 const SILENCE: Duration = Duration::from_millis(900);
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// No greeting suits the clients of both protocols. This `HandshakeV10` offers TLS and `mysql_native_password`.
+/// No greeting suits the clients of both protocols. This `HandshakeV10` offers TLS and `mysql_native_password`. It
+/// names MariaDB, since a driver chooses its queries by the version and then gets that server.
 const MYSQL_GREETING: &[u8] =
-    b"\x4a\0\0\0\x0a8.0.36\0\x01\0\0\0abcdefgh\0\xdf\xff\x21\x02\0\x3f\0\x15\
+    b"\x52\0\0\0\x0a10.6.0-MariaDB\0\x01\0\0\0abcdefgh\0\xdf\xff\x21\x02\0\x3f\0\x15\
                                 \0\0\0\0\0\0\0\0\0\0ijklmnopqrst\0mysql_native_password\0";
 const SMTP_GREETING: &[u8] = b"220 retrial ESMTP\r\n";
 
@@ -42,14 +45,16 @@ pub(crate) fn substitute(plan: &Plan, protocol: &Protocol) -> Option<Address> {
 }
 
 /// Returns an environment in which every undeclared address accepts connections.
-pub(crate) fn with_catch_all(env: Env, plan: &Arc<Plan>) -> Env {
-    Env { network: Arc::new(CatchAll { env: env.clone(), plan: Arc::clone(plan) }), ..env }
+pub(crate) fn with_catch_all(env: Env, plan: &Arc<Plan>, probes: &Probes) -> Env {
+    let network = CatchAll { env: env.clone(), plan: Arc::clone(plan), probes: probes.clone() };
+    Env { network: Arc::new(network), ..env }
 }
 
 #[derive(Clone)]
 struct CatchAll {
     env: Env,
     plan: Arc<Plan>,
+    probes: Probes,
 }
 
 impl Network for CatchAll {
@@ -70,6 +75,9 @@ impl Network for CatchAll {
 impl CatchAll {
     async fn serve(&self, mut client: DuplexStream, to: &Address) -> io::Result<()> {
         let Env { clock, network, .. } = &self.env;
+        if let Some(Route::To(_)) = self.probes.route_of(to) {
+            return self.pass_to_server(client, to, &[]).await;
+        }
         let is_smtp =
             self.plan.run.discovery.as_ref().is_some_and(|it| it.greets_as_smtp(&to.host, to.port));
         let mut greeting = Some(if is_smtp { SMTP_GREETING } else { MYSQL_GREETING });
@@ -96,11 +104,47 @@ impl CatchAll {
                 (_, Protocol::Server(ServerKind::Postgres)) if user.is_none() => {
                     client.write_all(b"N").await?
                 }
+                (_, Protocol::Server(kind)) if user.is_some() || !kind.is_sql() => {
+                    return self.pass_to_server(client, to, &opening).await;
+                }
                 _ => break,
             }
         }
-        // The delay keeps a client that reconnects at once from spinning.
-        clock.sleep_until(clock.now() + SILENCE).await;
+        self.reject().await
+    }
+
+    /// The delay keeps a client that reconnects at once from spinning.
+    async fn reject(&self) -> io::Result<()> {
+        self.env.clock.sleep_until(self.env.clock.now() + SILENCE).await;
         Ok(())
+    }
+
+    /// Waits until the server for this address accepts connections, and passes one on of which `opening` has been read.
+    async fn pass_to_server(
+        &self,
+        mut client: DuplexStream,
+        to: &Address,
+        opening: &[u8],
+    ) -> io::Result<()> {
+        let Env { clock, network, .. } = &self.env;
+        let mut server = loop {
+            match self.probes.request_route(to) {
+                Route::None => return self.reject().await,
+                Route::To(address) => {
+                    if let Ok(server) = network.connect(address).await {
+                        break server;
+                    }
+                }
+                Route::Requested => {}
+            }
+            clock.sleep_until(clock.now() + RETRY_INTERVAL).await;
+        };
+        if Handshake::of(opening).protocol == Protocol::Server(ServerKind::Mysql) {
+            // The client has had a greeting. It is one packet, which begins with its length in three bytes.
+            let length = server.read_u32_le().await? & 0xff_ffff;
+            server.read_exact(&mut vec![0; length as usize]).await?;
+        }
+        server.write_all(without_postgres_preamble(opening)).await?;
+        tokio::io::copy_bidirectional(&mut client, &mut server).await.map(drop)
     }
 }

@@ -135,10 +135,15 @@ fn simple(bytes: &[u8]) -> Option<Protocol> {
     }
 }
 
+/// Removes a PostgreSQL client's requests for encryption from what it has sent.
+pub(crate) fn without_postgres_preamble(all: &[u8]) -> &[u8] {
+    let bytes = all.strip_prefix(POSTGRES_GSS_REQUEST).unwrap_or(all);
+    bytes.strip_prefix(POSTGRES_SSL_REQUEST).unwrap_or(bytes)
+}
+
 fn postgres(all: &[u8]) -> Option<Handshake> {
     let found = Handshake::from(Protocol::Server(ServerKind::Postgres));
-    let bytes = all.strip_prefix(POSTGRES_GSS_REQUEST).unwrap_or(all);
-    let bytes = bytes.strip_prefix(POSTGRES_SSL_REQUEST).unwrap_or(bytes);
+    let bytes = without_postgres_preamble(all);
     // Kafka's Metadata v0 begins alike, so only the setting `user` decides.
     let [0, 0, _, _, 0, 3, 0, _, settings @ ..] = bytes else {
         return (bytes.len() < all.len()).then_some(Handshake { needs_tls: true, ..found });

@@ -29,7 +29,20 @@ const MAX_TARGETS: usize = 32;
 
 /// The observations about all real programs of a trial; cheap to clone.
 #[derive(Clone, Default)]
-pub struct Probes(Arc<Lock<BTreeMap<NodeName, Probe>>>);
+pub struct Probes {
+    machines: Arc<Lock<BTreeMap<NodeName, Probe>>>,
+    /// In a discovery, the undeclared addresses at which a program expects a database.
+    routes: Arc<Lock<SortedMap<Address, Route>>>,
+}
+
+/// Where connections to such an address go.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Route {
+    /// The trial has not decided yet.
+    Requested,
+    To(Address),
+    None,
+}
 
 /// The observations about one machine. Connections and timers are those of its current process.
 #[derive(Default)]
@@ -57,8 +70,8 @@ pub struct Probe {
     connections: BTreeMap<u64, Connection>,
     handshakes: SortedMap<(String, u16), Handshake>,
     ports: SortedSet<u16>,
-    /// When a discovery first saw that it needs a peer which only another trial can supply.
-    pub unserved_since: Option<Instant>,
+    /// When a discovery first saw that it needs a peer at each of these addresses, for which there is no substitute.
+    unserved: SortedMap<Address, Instant>,
     /// When a discovery first served one of its connections with a substitute.
     pub substituted_since: Option<Instant>,
 }
@@ -175,7 +188,7 @@ impl Probes {
             obsolete_request: written.obsolete_request(),
             ..Observations::default()
         };
-        for (node, probe) in self.0.lock().iter() {
+        for (node, probe) in self.machines.lock().iter() {
             for (address, handshake) in &probe.handshakes {
                 all.handshakes.entry(address.clone()).or_default().merge(handshake.clone());
             }
@@ -209,9 +222,46 @@ impl Probes {
         all
     }
 
+    /// Returns when a machine first needed a peer that only another trial can supply.
+    pub fn unserved_since(&self, node: &NodeName) -> Option<Instant> {
+        self.with(node, |probe| {
+            let unserved = probe.unserved.iter();
+            let unserved =
+                unserved.filter(|(to, _)| !matches!(self.route_of(to), Some(Route::To(_))));
+            unserved.map(|(_, since)| *since).min()
+        })
+    }
+
+    /// Returns the addresses whose connections wait for [`Probes::route`].
+    pub fn waiting_for_servers(&self) -> Vec<Address> {
+        let routes = self.routes.lock();
+        routes
+            .iter()
+            .filter(|(_, route)| **route == Route::Requested)
+            .map(|(to, _)| to.clone())
+            .collect()
+    }
+
+    /// Passes the connections to an undeclared address on to a server, or closes them.
+    pub fn route(&self, to: &Address, server: Option<Address>) {
+        self.routes.lock().insert(to.clone(), server.map_or(Route::None, Route::To));
+    }
+
+    pub(crate) fn route_of(&self, to: &Address) -> Option<Route> {
+        self.routes.lock().get(to).cloned()
+    }
+
+    pub(crate) fn request_route(&self, to: &Address) -> Route {
+        let mut routes = self.routes.lock();
+        match routes.len() < MAX_TARGETS || routes.contains_key(to) {
+            true => routes.entry(to.clone()).or_insert(Route::Requested).clone(),
+            false => Route::None,
+        }
+    }
+
     /// Calls `access` with the observations about a machine.
     pub fn with<T>(&self, node: &NodeName, access: impl FnOnce(&mut Probe) -> T) -> T {
-        access(self.0.lock().entry(node.clone()).or_default())
+        access(self.machines.lock().entry(node.clone()).or_default())
     }
 }
 
@@ -317,11 +367,13 @@ impl Probing {
                 if self.brokers.contains(address) {
                     open.to = address.clone();
                 }
-            } else if matches!(
-                handshake.protocol,
-                Protocol::Tls | Protocol::Service(_) | Protocol::Server(_)
-            ) {
-                probe.unserved_since.get_or_insert(self.world.now());
+            } else if probe.unserved.len() < MAX_TARGETS
+                && matches!(
+                    handshake.protocol,
+                    Protocol::Tls | Protocol::Service(_) | Protocol::Server(_)
+                )
+            {
+                probe.unserved.entry(to.clone()).or_insert(self.world.now());
             }
             probe.add_handshake(&to, handshake);
             taken

@@ -25,11 +25,11 @@ impl Drop for Programs {
 }
 
 impl Programs {
-    /// Installs every real producer and group member of the plan on its machine, without starting it.
+    /// Returns an empty set.
     ///
     /// # Errors
-    /// Fails if the certificates or the thread-switching agent cannot be made.
-    pub fn add(trial: &Context, sinks: &Sinks, probes: &Probes) -> Result<Self, InstallError> {
+    /// Fails if the certificates cannot be made.
+    pub fn new(trial: &Context, sinks: &Sinks, probes: &Probes) -> Result<Self, InstallError> {
         let plan = &trial.plan;
         let context = Arc::new(Shared {
             trial: trial.clone(),
@@ -43,7 +43,15 @@ impl Programs {
         if plan.has_programs() {
             trial.machines.recorder.watch(Arc::new(context.watches.clone()));
         }
-        let programs = Programs { context };
+        Ok(Programs { context })
+    }
+
+    /// Installs every real producer and group member of the plan on its machine, without starting it.
+    ///
+    /// # Errors
+    /// Fails if the certificates or the thread-switching agent cannot be made.
+    pub fn add(trial: &Context, sinks: &Sinks, probes: &Probes) -> Result<Self, InstallError> {
+        let (plan, programs) = (&trial.plan, Programs::new(trial, sinks, probes)?);
         for (name, producer) in &plan.producers {
             let Some(command) = &producer.program else { continue };
             programs.install_client(RealProgram {

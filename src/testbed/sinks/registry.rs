@@ -21,19 +21,30 @@ impl Prepared {
     /// # Errors
     /// Fails if a server is not installed, or if its data cannot be prepared.
     pub fn new(plan: &Plan) -> Result<Self, SetupError> {
-        Ok(Prepared(vec![
+        let mut all: Vec<Factory> = vec![
             Box::new(crate::http::start),
             Box::new(crate::smtp::start),
             Box::new(crate::elasticsearch::start),
             Box::new(crate::s3::start),
             Box::new(crate::topic::start),
+        ];
+        all.extend(Self::of_servers(plan)?.0);
+        all.push(Box::new(crate::stdout::start));
+        all.push(Box::new(crate::sqlite::start));
+        all.push(crate::file::except(crate::sqlite::claims));
+        Ok(Prepared(all))
+    }
+
+    /// Like [`Prepared::new`], with only the sinks of real servers.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn of_servers(plan: &Plan) -> Result<Self, SetupError> {
+        Ok(Prepared(vec![
             crate::postgres::prepare(plan)?,
             crate::mysql::prepare(plan)?,
             crate::redis::prepare(plan)?,
             crate::mongodb::prepare(plan)?,
-            Box::new(crate::stdout::start),
-            Box::new(crate::sqlite::start),
-            crate::file::except(crate::sqlite::claims),
         ]))
     }
 

@@ -1,7 +1,7 @@
 //! Builds a plan for a command line, by running the program and supplying what it asks for.
 //!
-//! 1. The program runs in a network where every address accepts connections, and gets the samples and their variants. That
-//!    is repeated for each real server that it turns out to need.
+//! 1. The program runs in a network where every address accepts connections, and gets the samples and their variants. A
+//!    database is started when the program connects to it.
 //! 2. If it does no work, or prints errors, the project's migrations, the other framing of records, current times in them, and
 //!    the status 201 are tried.
 //! 3. It runs with two members while each of its peers fails, which shows its dead-letter topics and fallbacks.
@@ -35,7 +35,7 @@ use retrial_history::{ClientEvent, Loss, MachineEvent, ProgramEvent, Standing};
 use retrial_hunt::Find;
 use retrial_plan::{Level, Plan, ServiceKind};
 use retrial_scenario::{Scenario, Variables, to_toml};
-use retrial_trial::{Protocol, find_migrations, run_observed, setup_of};
+use retrial_trial::{Protocol, find_migrations, run_discovery, setup_of};
 
 pub use self::draft::Program;
 use self::draft::{Draft, Guesses, HOST};
@@ -279,10 +279,22 @@ impl Search<'_> {
         };
         let cost = if purpose == Purpose::Failures { 2 } else { 1 };
         (self.progress)(&format!("discovery, trial {}: {activity}{found}", self.trials), cost);
-        let mut plan = load(draft, purpose)?;
-        economise(&mut plan);
-        plan.run.discovery = Some(draft.peers.discovery.clone());
-        let (trial, asked) = run_observed(&Arc::new(plan.clone()), plan.run.seed);
+        let before = draft.peers.clone();
+        let plan_of = |draft: &Draft<'_>| {
+            let mut plan = load(draft, purpose)?;
+            economise(&mut plan);
+            plan.run.discovery = Some(draft.peers.discovery.clone());
+            Ok::<_, Problem>(plan)
+        };
+        let first = Arc::new(plan_of(draft)?);
+        let mut plan = Arc::clone(&first);
+        let (mut trial, asked) = run_discovery(&first, first.run.seed, &mut |asked| {
+            // A peer that shows only now has to fail too, in a further trial.
+            (purpose != Purpose::Failures).then(|| draft.peers.add_servers(asked, &plan))?;
+            plan = Arc::new(plan_of(draft).ok()?);
+            Some(Plan::clone(&plan))
+        });
+        trial.plan = Arc::clone(&plan);
         tracing::debug!(number = self.trials, end = ?trial.end, ?asked.handshakes, "discovery");
         tracing::trace!("{}", to_toml(&plan));
         for (at, output) in trial
@@ -293,9 +305,9 @@ impl Search<'_> {
         {
             tracing::trace!(at, "{output}");
         }
-        let before = draft.peers.clone();
         draft.learn_kafka(&trial, &asked);
-        let is_void = draft.peers.learn(&asked, &plan, &draft.compose);
+        let is_void = draft.peers.learn(&asked, &plan, &draft.compose)
+            || matches!(purpose, Purpose::Probes(start) if has_waited(&trial, &first, start));
         match (&trial.end, asked.failed_handshake) {
             _ if is_void => Ok(None),
             (_, Some(why)) => {
@@ -351,6 +363,19 @@ fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
         .resolve(&mut plan)
         .map_err(|why| Problem::new(why, ""))?;
     Ok(plan)
+}
+
+/// True if a server that the trial's first plan lacks has kept a probe waiting, whose outputs may then be taken for those of the
+/// next. `start` is the second of the first probe.
+fn has_waited(trial: &Trial, first: &Plan, start: u64) -> bool {
+    let mut added = trial.plan.servers.keys().filter(|name| !first.servers.contains_key(*name));
+    added.any(|name| {
+        let mut events = trial.history.events.iter().filter(|event| *event.node == **name);
+        let started = events.next().map_or(0, |event| event.at);
+        let ready = events
+            .find(|event| matches!(event.kind.program(), Some(ProgramEvent::Listening { .. })));
+        ready.is_none_or(|ready| ready.at > (start * probes::SECOND).max(started + probes::SECOND))
+    })
 }
 
 /// True if the program keeps an aggregate on its own disk, which a second member would split.

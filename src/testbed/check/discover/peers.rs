@@ -90,6 +90,18 @@ impl Peers {
         is_void || before != (self.discovery.clone(), self.has_tls, self.has_sasl)
     }
 
+    /// Adds the servers that a running trial of this plan has asked for, once their clients have named the database.
+    pub fn add_servers(&mut self, asked: &Observations, plan: &Plan) {
+        for (address, handshake) in &asked.handshakes {
+            if let Protocol::Server(kind) = handshake.protocol
+                && (handshake.user.is_some() || !kind.is_sql())
+                && !plan.has_sink_at(&address.0)
+            {
+                self.handshakes.entry(address.clone()).or_default().merge(handshake.clone());
+            }
+        }
+    }
+
     pub fn speaking(&self, protocol: Protocol) -> impl Iterator<Item = &Address> {
         self.handshakes.iter().filter(move |(_, it)| it.protocol == protocol).map(|it| it.0)
     }

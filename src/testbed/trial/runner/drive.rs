@@ -1,6 +1,7 @@
 //! Drives a trial through its phases: set up, load and faults, heal, drain, check.
 
 mod commands;
+mod late;
 mod rounds;
 
 use std::{sync::Arc, time::Duration};
@@ -24,7 +25,10 @@ use retrial_sinks::{Context, Pending, Prepared, SetupError, Sink, Sinks};
 use retrial_types::{Offset, TopicPartition};
 use retrial_wire::Written;
 
-pub(super) use self::commands::{SETUP, Scope, Stage};
+pub(super) use self::{
+    commands::{SETUP, Scope, Stage},
+    late::LateServers,
+};
 use super::{
     attribute::Attributor,
     links::link_options,
@@ -111,13 +115,15 @@ struct Driver {
     apache: Option<Arc<Apache>>,
     /// Present if this is the trial of `[setup]`.
     scope: Option<Scope>,
+    /// Present if this is a discovery that may add servers.
+    late: Option<LateServers>,
 }
 
 pub(super) async fn drive(
     world: World,
     plan: Arc<Plan>,
     seed: u64,
-    sinks: Result<(Prepared, Stage, Tuning), SetupError>,
+    sinks: Result<(Prepared, Stage, Tuning, Option<LateServers>), SetupError>,
     recorder: Recorder,
     schedule: Option<Schedule>,
     attributor: Option<Arc<Attributor>>,
@@ -172,7 +178,7 @@ impl Driver {
         world: World,
         plan: Arc<Plan>,
         seed: u64,
-        (sinks, stage, tuning): (Prepared, Stage, Tuning),
+        (sinks, stage, tuning, late): (Prepared, Stage, Tuning, Option<LateServers>),
         recorder: Recorder,
         schedule: Option<Schedule>,
         attributor: Option<Arc<Attributor>>,
@@ -256,6 +262,7 @@ impl Driver {
             trial,
             apache,
             scope: stage.scope(),
+            late,
         })
     }
 
@@ -363,6 +370,7 @@ impl Driver {
 
     /// Ends the trial if a server or a sink is misconfigured. `due` names one that should have been ready by now.
     fn check_servers(&self, due: Option<&str>) -> Ended<()> {
+        self.add_late_servers();
         let of_sinks = || self.sinks.iter().find_map(Sink::setup_error);
         let error = self
             .servers

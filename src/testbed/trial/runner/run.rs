@@ -1,6 +1,11 @@
 //! Runs a trial in a new simulation on a new thread, and checks its history.
 
-use std::{sync::Arc, thread, time::Duration};
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
+    sync::{Arc, mpsc},
+    thread,
+    time::Duration,
+};
 
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
 use retrial_env::WallTime;
@@ -13,7 +18,7 @@ use retrial_sim::{Crash, Fork, World, WorldOptions};
 use retrial_sinks::{Prepared, SetupError};
 use retrial_types::CoveragePoints;
 
-use super::drive::{Driven, Stage, drive};
+use super::drive::{Driven, LateServers, Stage, drive};
 use super::{
     attribute::Attributor,
     chaos::expand,
@@ -31,7 +36,7 @@ const STACK_BYTES: usize = 16 << 20;
 /// Runs one trial on a new thread and checks it. The same plan and seed give the same trial, whatever else is running.
 /// The thread must be new, because the iteration order of hash maps depends on thread-local state.
 pub fn run_trial(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Trial {
-    run_on_new_thread(plan, variant, seed, WorldOptions::default(), false).0
+    run_on_new_thread(plan, variant, seed, WorldOptions::default(), Mode::default()).0
 }
 
 /// Like [`run_trial`], and also returns the network messages in the order in which they were sent.
@@ -41,21 +46,55 @@ pub fn run_trial_with_messages(
     seed: u64,
 ) -> (Trial, Vec<Message>) {
     let options = WorldOptions { keeps_messages: true, ..WorldOptions::default() };
-    let (trial, messages, _) = run_on_new_thread(plan, variant, seed, options, false);
+    let (trial, messages, _) = run_on_new_thread(plan, variant, seed, options, Mode::default());
     (trial, messages)
 }
 
 /// Like [`run_trial`], and also returns what the real programs asked of their environment.
 pub fn run_observed(plan: &Arc<Plan>, seed: u64) -> (Trial, Observations) {
     let (trial, _, observations) =
-        run_on_new_thread(plan, None, seed, WorldOptions::default(), false);
+        run_on_new_thread(plan, None, seed, WorldOptions::default(), Mode::default());
     (trial, observations)
+}
+
+/// Like [`run_observed`], for a plan with `run.discovery`. If a program connects to a server that the plan lacks, `supply` may
+/// return the plan with that server, which then starts.
+pub fn run_discovery(
+    plan: &Arc<Plan>,
+    seed: u64,
+    supply: &mut dyn FnMut(&Observations) -> Option<Plan>,
+) -> (Trial, Observations) {
+    let (sender, requests) = mpsc::channel();
+    let run = move || {
+        let mode = Mode { late: Some(LateServers::new(sender.clone())), ..Mode::default() };
+        let run = || run_on_new_thread(plan, None, seed, WorldOptions::default(), mode);
+        let result = catch_unwind(AssertUnwindSafe(run));
+        // A simulation that has crashed may never drop its sender.
+        let _ = sender.send(None);
+        result
+    };
+    thread::scope(|scope| {
+        let trial = scope.spawn(run);
+        requests
+            .into_iter()
+            .map_while(|request| request)
+            .for_each(|request| request.respond(supply));
+        let result = trial.join().and_then(|result| result);
+        let (trial, _, observations) = result.unwrap_or_else(|panic| resume_unwind(panic));
+        (trial, observations)
+    })
 }
 
 /// Like [`run_trial_with_messages`], and also keeps the system calls and libraries of real programs in the history.
 pub fn run_traced(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> (Trial, Vec<Message>) {
     let options = WorldOptions { keeps_messages: true, ..WorldOptions::default() };
-    let (trial, messages, _) = run_on_new_thread(plan, variant, seed, options, true);
+    let (trial, messages, _) = run_on_new_thread(
+        plan,
+        variant,
+        seed,
+        options,
+        Mode { is_traced: true, ..Mode::default() },
+    );
     (trial, messages)
 }
 
@@ -66,7 +105,7 @@ pub fn run_fork(plan: &Arc<Plan>, seed: u64, fork: Fork) -> Trial {
         None,
         seed,
         WorldOptions { fork: Some(fork), ..WorldOptions::default() },
-        false,
+        Mode::default(),
     )
     .0
 }
@@ -76,17 +115,11 @@ fn run_on_new_thread(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    is_traced: bool,
+    mode: Mode,
 ) -> (Trial, Vec<Message>, Observations) {
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
     let Learnt { terms, caches, .. } = learnt(plan, run_serially);
-    let mode = Mode {
-        terms,
-        caches,
-        snapshot: snapshot(plan, run_commands),
-        is_traced,
-        ..Mode::default()
-    };
+    let mode = Mode { terms, caches, snapshot: snapshot(plan, run_commands), ..mode };
     spawn(plan, variant, seed, options, mode)
 }
 
@@ -134,6 +167,7 @@ struct Mode {
     /// The result of `[setup]`, which then decides the stage.
     snapshot: Option<Arc<Snapshot>>,
     stage: Stage,
+    late: Option<LateServers>,
 }
 
 fn spawn(
@@ -152,7 +186,7 @@ fn spawn(
             .spawn_scoped(scope, || run_here(plan, variant, seed, options, mode, tuning))
             .expect("a thread can be spawned");
         // The simulator catches the panics of its machines; only the testbed itself can panic here.
-        trial.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        trial.join().unwrap_or_else(|panic| resume_unwind(panic))
     })
 }
 
@@ -161,7 +195,7 @@ fn run_here(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    Mode { terms, schedule, is_traced, snapshot, stage, .. }: Mode,
+    Mode { terms, schedule, is_traced, snapshot, stage, late, .. }: Mode,
     tuning: Result<Tuning, SetupError>,
 ) -> (Trial, Vec<Message>, Observations) {
     let plan = &expand(plan, seed, options.fork);
@@ -176,7 +210,7 @@ fn run_here(
         plan.run.real_time.then(real_time::wall_time).or(after_setup).or(options.start_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
     let stage = snapshot.as_ref().map_or(Ok(stage), |it| it.begin(&recorder));
-    let sinks = stage.and_then(|stage| Ok((Prepared::new(plan)?, stage, tuning?)));
+    let sinks = stage.and_then(|stage| Ok((Prepared::new(plan)?, stage, tuning?, late)));
     let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| {
             drive(

@@ -83,9 +83,9 @@ impl Progress {
     ) -> Option<(NodeName, String)> {
         self.plan.run.discovery.as_ref()?;
         let node = machines.names().into_iter().find(|node| {
-            let since = self.probes.with(node, |it| {
-                it.unserved_since.or(it.substituted_since.filter(|_| &**node == "setup"))
-            });
+            let substituted = self.probes.with(node, |probe| probe.substituted_since);
+            let since =
+                self.probes.unserved_since(node).or(substituted.filter(|_| &**node == "setup"));
             since.is_some_and(|it| is_final || machines.world.now() >= it + CONNECTS_WITHIN)
         })?;
         Some((node, "it needs a peer that the scenario lacks".to_owned()))
