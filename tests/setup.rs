@@ -99,4 +99,14 @@ commands = ["cat seeds/* link > made", "if [ -e extra ]; then echo extra >> made
     run("uno two near extra new");
     write("tool", "#!/bin/sh\necho script\n");
     run("uno two near extra script new");
+    write("tool", "#!./interpreter\n");
+    for (target, printed) in [("/bin/echo", "./tool new"), ("/bin/true", "new")] {
+        let _ = fs::remove_file(project.join("interpreter"));
+        std::os::unix::fs::symlink(target, project.join("interpreter")).unwrap();
+        run(&format!("uno two near extra {printed}"));
+    }
+    for entry in fs::read_dir(cache.path().join("retrial/setup")).unwrap() {
+        let _ = fs::remove_file(entry.unwrap().path().join("work-setup/made"));
+    }
+    assert!(!run("uno two near extra new").1, "a damaged entry was used");
 }

@@ -27,7 +27,7 @@ const MAX_PATHS: usize = 200_000;
 pub(crate) enum Access {
     /// Whether it exists, its mode, and the content of a file.
     Lookup,
-    /// Also the names in a directory.
+    /// Also the names and the types of the entries of a directory.
     Listing,
 }
 
@@ -49,6 +49,13 @@ impl Dependencies {
         let mut paths = self.paths.lock();
         paths.take_if(|paths| paths.len() >= MAX_PATHS);
         if let Some(paths) = &mut *paths {
+            // They decide whether a missing file can be created.
+            for parent in path.ancestors().skip(1) {
+                if paths.contains_key(parent) {
+                    break;
+                }
+                paths.insert(parent.into(), Access::Lookup);
+            }
             let known = paths.entry(path).or_insert(access);
             *known = access.max(*known);
         }
@@ -85,7 +92,9 @@ impl Dependencies {
                 Duration::new(found.ctime().unsigned_abs(), found.ctime_nsec() as u32);
             UNIX_EPOCH + since_epoch >= self.began
         };
+        let link = path.symlink_metadata().ok().filter(fs::Metadata::is_symlink);
         match path.metadata() {
+            _ if link.as_ref().is_some_and(is_recent) => true,
             Ok(found) => (!found.is_dir() || access == Access::Listing) && is_recent(&found),
             // It may have been removed.
             Err(_) => {
@@ -105,9 +114,9 @@ fn hash(entries: &[u8]) -> [u8; 16] {
         let read = match found {
             Some(found) if found.is_file() => hash_file(path, &mut hasher, &mut buffer),
             Some(_) if *access == b'L' => fs::read_dir(path).map(|entries| {
-                let mut names: Vec<_> = entries.flatten().map(|entry| entry.file_name()).collect();
-                names.sort();
-                names.hash(&mut hasher);
+                let entries =
+                    entries.flatten().map(|entry| (entry.file_name(), entry.file_type().ok()));
+                BTreeMap::from_iter(entries).hash(&mut hasher);
             }),
             _ => Ok(()),
         };
@@ -138,7 +147,7 @@ mod tests {
         fs::write(path("read"), "one").unwrap();
         let record = |began| {
             let dependencies = Dependencies { began, ..Dependencies::begin() };
-            for name in ["", "read", "missing"] {
+            for name in ["read", "missing", "gone/file"] {
                 dependencies.add(path(name), Access::Lookup);
             }
             dependencies.add(path("listed"), Access::Listing);
@@ -151,6 +160,7 @@ mod tests {
             ("read", "two", true),
             ("missing", "", true),
             ("listed/new", "", true),
+            ("gone", "", true),
         ] {
             let manifest = record(SystemTime::now() + Duration::from_secs(3600)).unwrap();
             fs::write(path(name), text).unwrap();

@@ -131,7 +131,13 @@ impl<'a> Paths<'a> {
             self.starting_directory(directory)?.join(path)
         };
         let normal = normalise(&whole);
-        self.sandbox.depend_on(&normal, Access::Lookup);
+        if self.sandbox.records_dependencies() {
+            let left = whole.ancestors().filter(|it| it.ends_with("..")).filter_map(Path::parent);
+            left.for_each(|directory| {
+                self.sandbox.depend_on(&normalise(directory), Access::Lookup)
+            });
+            self.sandbox.depend_on(&normal, Access::Lookup);
+        }
         // Most paths have no link, and need only this one call.
         if !normal.starts_with("/proc") {
             let flags = if follows { OFlags::empty() } else { OFlags::NOFOLLOW };

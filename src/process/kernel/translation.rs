@@ -37,6 +37,7 @@ use crate::{
         file::AT_FDCWD,
     },
     calls::ON_NAMESPACES,
+    dependencies::Access,
     errno::Errno,
     fifos::opens_fifo,
     files::link_to,
@@ -339,13 +340,28 @@ fn is_public_read(flags: i32, found: &fs::Metadata) -> bool {
         && found.mode() & 0o444 == 0o444
 }
 
+/// Records the entries of the directories that a call may remove or replace, which succeeds only if they are empty.
+pub(crate) fn depend_on_emptiness(paths: Paths, call: &Syscall) {
+    let Some((first, second)) = operands(call) else { return };
+    for operand in [first].into_iter().chain(second) {
+        if let Ok(Resolved { place: Place::Path(path), .. }) = resolve(paths, call, operand) {
+            paths.sandbox.depend_on(&path, Access::Listing);
+        }
+    }
+}
+
 /// Returns the call that executes what execve(2) or execveat(2) would on the machine. Linux would show a script its
 /// path on the host, and look for its interpreter there, so `#!` is followed here.
 pub(crate) fn exec(paths: Paths, call: &Syscall) -> Result<Injected, Errno> {
     let mut injected = Injected::from(call);
     if let Some((operand, _)) = operands(call).filter(|_| paths.sandbox.records_dependencies()) {
-        // The lookup records it, also if it is missing.
-        let _ = resolve(paths, call, operand);
+        // The lookups record the file and its interpreters, also one that is missing.
+        let next = |file: &Resolved| {
+            let name = OsStr::from_bytes(&interpreter(paths, file)?[0]).into();
+            resolve_name(paths, name, Operand { descriptor: AT_FDCWD, follows: true, ..operand })
+                .ok()
+        };
+        std::iter::successors(resolve(paths, call, operand).ok(), next).take(MAX_SCRIPTS).count();
     }
     let (Some(mounts), Some((operand @ Operand { path: Some(index), .. }, _))) =
         (&paths.sandbox.mounts, operands(call))

@@ -29,10 +29,11 @@ use crate::{
 /// What a machine inherits of another's private directory: what is on its disk, and the kernel's notes on those files.
 const INHERITED: [&str; 6] = ["tmp", "home", "var-tmp", "copied", "stubs", "mtimes"];
 
-/// The kind of the cache's entries with the directories of a trial, and their two further files.
+/// The kind of the cache's entries with the directories of a trial, and their further files.
 const SAVED: &str = "setup";
 const MANIFEST: &str = "manifest";
 const NOTE: &str = "note";
+const SIZE: &str = "size";
 
 /// The prefixes of a machine's working directory and of its private one.
 const WORK: &str = "work-";
@@ -171,7 +172,7 @@ impl TrialDirectories {
         let saved = cached(SAVED, with_host(key), |entry| {
             // They may have secrets.
             fs::set_permissions(entry, Permissions::from_mode(0o700))?;
-            copy_machines(&self.trial, entry)?;
+            fs::write(entry.join(SIZE), copy_machines(&self.trial, entry)?.to_string())?;
             fs::write(entry.join(MANIFEST), manifest)?;
             Ok(fs::write(entry.join(NOTE), note)?)
         });
@@ -184,7 +185,9 @@ impl TrialDirectories {
         let directories = Self::new(plan, seed).ok()?;
         let note = read_cached(SAVED, with_host(key), |entry| {
             Dependencies::are_unchanged(&fs::read(entry.join(MANIFEST)).ok()?).then_some(())?;
-            copy_machines(entry, &directories.trial).ok()?;
+            // Something that cleans up old files may have removed a part of it.
+            let size = copy_machines(entry, &directories.trial).ok()?;
+            (fs::read_to_string(entry.join(SIZE)).ok()? == size.to_string()).then_some(())?;
             fs::read_to_string(entry.join(NOTE)).ok()
         })?;
         Some((directories, note))
@@ -197,23 +200,27 @@ fn with_host(key: impl Hash) -> impl Hash {
     (key, variables, std::env::current_dir().ok(), std::env::temp_dir(), has_namespaces())
 }
 
-fn copy_machines(from: &Path, to: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
+/// Returns the size of the copy, as [`copy_layer`] does.
+fn copy_machines(from: &Path, to: &Path) -> io::Result<u64> {
+    let sizes = fs::read_dir(from)?.map(|entry| {
         let name = entry?.file_name();
-        let is = |prefix: &str| name.as_encoded_bytes().starts_with(prefix.as_bytes());
-        if is(WORK) {
-            copy_layer(&from.join(&name), &to.join(&name))?;
-        } else if is(SYSTEM) {
-            copy_inherited(&from.join(&name), &to.join(&name))?;
+        match name.as_encoded_bytes() {
+            own if own.starts_with(WORK.as_bytes()) => {
+                copy_layer(&from.join(&name), &to.join(&name))
+            }
+            own if own.starts_with(SYSTEM.as_bytes()) => {
+                copy_inherited(&from.join(&name), &to.join(&name))
+            }
+            _ => Ok(0),
         }
-    }
-    Ok(())
+    });
+    sizes.sum()
 }
 
-fn copy_inherited(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_inherited(from: &Path, to: &Path) -> io::Result<u64> {
     DirBuilder::new().recursive(true).mode(0o700).create(to)?;
-    let mut names = INHERITED.iter().filter(|name| from.join(name).exists());
-    names.try_for_each(|name| copy_layer(&from.join(name), &to.join(name)))
+    let names = INHERITED.iter().filter(|name| from.join(name).exists());
+    names.map(|name| copy_layer(&from.join(name), &to.join(name))).sum()
 }
 
 fn spawn_janitor(directory: &Path) -> io::Result<Child> {

@@ -95,6 +95,9 @@ impl Kernel {
 
     /// mkdir(2), unlink(2), rename(2) and their kin.
     pub(super) fn change_names(&mut self, call: &Syscall) -> SyscallResult {
+        if self.sandbox.records_dependencies() {
+            crate::translation::depend_on_emptiness(self.paths(), call);
+        }
         PathCall::of(call).map_or(Ok(()), |call| self.metadata().before_change(call))?;
         Ok(Outcome::PassThrough)
     }
