@@ -26,7 +26,8 @@ const MAX_LENGTH: usize = 128;
 pub(crate) struct Ids {
     /// `None` for a word that several inputs have.
     owners: HashMap<String, Option<Work>>,
-    lengths: BTreeSet<usize>,
+    /// By their first byte, the lengths of the ids in descending order.
+    lengths: Vec<Vec<usize>>,
 }
 
 impl Ids {
@@ -35,8 +36,14 @@ impl Ids {
         // A UUID is often stored without its hyphens.
         let unhyphenated = (id.len() > LONG).then(|| id.replace('-', ""));
         for spelling in unhyphenated.iter().map(String::as_str).chain([id]) {
-            self.lengths.insert(spelling.len());
-            let owner = self.owners.entry(spelling.to_ascii_lowercase()).or_insert(Some(work));
+            let spelling = spelling.to_ascii_lowercase();
+            let Some(&first) = spelling.as_bytes().first() else { continue };
+            self.lengths.resize(256, Vec::new());
+            let lengths = &mut self.lengths[usize::from(first)];
+            if let Err(at) = lengths.binary_search_by(|known| spelling.len().cmp(known)) {
+                lengths.insert(at, spelling.len());
+            }
+            let owner = self.owners.entry(spelling).or_insert(Some(work));
             *owner = owner.filter(|owner| *owner == work);
         }
     }
@@ -58,7 +65,7 @@ impl Ids {
         };
         let (mut found, mut at) = (Vec::new(), 0);
         while at < text.len() {
-            let lengths = self.lengths.iter().rev();
+            let lengths = self.lengths.get(usize::from(text.as_bytes()[at])).into_iter().flatten();
             let mut lengths =
                 lengths.filter(|it| **it >= LONG || (is_edge(at) && is_edge(at + **it)));
             let id =
