@@ -20,7 +20,7 @@ use retrial_plan::{
 
 use crate::{
     declared::Declared,
-    ids::Work,
+    ids::{Work, words},
     items::{Fields, MASKED, is_masked},
     serial::{Class, Observed, SerialRun},
     template::{self, Known, contrast, differences, quoted},
@@ -225,7 +225,12 @@ impl Terms {
                 all.insert(Untested::Sample(sample).to_string(), why);
             }
         }
-        for Destination { name, .. } in self.required().filter(|it| it.is_mostly_unchanged()) {
+        // Beside other work, an entry with nothing of a record is a constant, such as a row in a table of sources.
+        let is_only = self.required().count() + self.owed_by_all().count() == 1;
+        let unchanged = self.required().filter(|destination| {
+            destination.is_mostly_unchanged(run) && (is_only || destination.has_copied_word(run))
+        });
+        for Destination { name, .. } in unchanged {
             let why = format!(
                 "nearly all records leave the entries of {name} as they were, so a lost write would not show. Pass samples \
                  that change them"
@@ -707,12 +712,30 @@ impl Destination {
         self.entries.is_some() || self.unnamed.keys().any(|fields| self.owner(fields).is_none())
     }
 
-    /// True if records write its entries, and fewer than a tenth of those writes change one. A price whose varied digits are
+    /// True if fewer than a tenth of the records whose samples write its entries change one. A price whose varied digits are
     /// rounded away does that.
-    fn is_mostly_unchanged(&self) -> bool {
-        let entries = || self.entries.iter().flatten();
-        let values = entries().flat_map(|entry| entry.chunk_by(|one, other| one.1 == other.1));
-        !self.needs_whole_input() && 10 * values.count() < entries().map(Vec::len).sum()
+    fn is_mostly_unchanged(&self, run: &SerialRun) -> bool {
+        let Some(entries) = self.entries.as_ref().filter(|_| !self.needs_whole_input()) else {
+            return false;
+        };
+        let values = entries.iter().flat_map(|entry| entry.chunk_by(|one, other| one.1 == other.1));
+        let writes = |sample: &&String| {
+            self.templates.iter().any(|cause| cause.sample.as_ref() == Some(sample))
+        };
+        10 * values.count() < run.samples.iter().filter(writes).count()
+    }
+
+    /// True if one of its entries has a word of a record.
+    fn has_copied_word(&self, run: &SerialRun) -> bool {
+        let versions =
+            self.entries.iter().flatten().flatten().filter_map(|(_, value)| value.as_ref());
+        let own: BTreeSet<_> =
+            versions.flat_map(Fields::values).flat_map(|value| words(value)).collect();
+        run.ledger
+            .inputs
+            .iter()
+            .flat_map(|input| input.slots().values())
+            .any(|word| own.contains(&**word))
     }
 
     /// True if its totals are not known after each input, because they follow no single one.

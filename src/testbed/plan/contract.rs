@@ -239,7 +239,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Peer(address) => write!(f, "peer {address}"),
             Untested::Sample(sample) => write!(f, "sample {sample}"),
             Untested::Gaps(output) => write!(f, "gaps in {output}"),
-            Untested::Unchanged(output) => write!(f, "changes of {output}"),
+            Untested::Unchanged(output) => write!(f, "overwriting {output}"),
             Untested::Rejection(output) => write!(f, "rejection by {output}"),
         }
     }

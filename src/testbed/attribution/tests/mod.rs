@@ -454,8 +454,10 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
     };
     let rounded: Program = |i, _| format!("audit id=order-{i}; prices/0 sku=lamp price=25");
     let answer = untested(rounded, "");
-    assert!(answer.starts_with(r#"waive."changes of prices""#), "{answer}");
+    assert!(answer.starts_with(r#"waive."overwriting prices""#), "{answer}");
     assert_eq!(untested(rounded, &answer), "");
+    assert_eq!(untested(|i, _| format!("audit id=order-{i}; sources/0 name=web"), ""), "");
+    assert_ne!(untested(|_, _| "sources/0 name=web".into(), ""), "");
     assert_eq!(untested(|i, _| format!("audit id=order-{i}; prices/0 sku=lamp price={i}"), ""), "");
 }
 
