@@ -8,6 +8,7 @@
 
 use std::ops::Range;
 
+use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
 use retrial_plan::TextTemplate;
 use retrial_types::SortedMap;
 
@@ -104,8 +105,24 @@ pub(super) fn chains(samples: &[Sample], seeds: &str) -> Vec<Chain> {
     let mut ranges = Ranges::default();
     groups
         .into_iter()
-        .map(|it| Chain { variants: variants(&it, seeds, &mut ranges), samples: it })
+        .map(|samples| {
+            let fixed = format!("{seeds}\n{}", decoded(&samples));
+            Chain { variants: variants(&samples, &fixed, &mut ranges), samples }
+        })
         .collect()
+}
+
+/// Returns the texts that samples have in Base64, such as the claims of a token. An id in them is not renamed there, so a
+/// program may reject a copy that has another.
+fn decoded(samples: &[Sample]) -> String {
+    const MIN_LENGTH: usize = 24;
+    let is_outside = |it: char| !it.is_ascii_alphanumeric() && !"+/-_".contains(it);
+    let words = samples.iter().flat_map(Sample::texts).flat_map(|text| text.split(is_outside));
+    let texts = words.filter(|word| word.len() >= MIN_LENGTH).filter_map(|word| {
+        let standard = word.replace('-', "+").replace('_', "/");
+        String::from_utf8(BASE64_STANDARD_NO_PAD.decode(standard).ok()?).ok()
+    });
+    texts.collect::<Vec<_>>().join("\n")
 }
 
 fn variants(samples: &[Sample], seeds: &str, ranges: &mut Ranges) -> Vec<Variant> {
@@ -219,6 +236,9 @@ fn words(text: &str, name: &str, at: (usize, usize)) -> Vec<Word> {
         {
             // Avro's JSON wraps the value of a union in the name of its type.
             name = if ["string", "int", "long"].contains(&word) { name } else { word };
+        } else if rest.starts_with("://") {
+            // The scheme of a URL is a constant.
+            name = "";
         } else if !text[..start].ends_with('\\') && !word.is_empty() {
             let range = start..start + word.len();
             all.push(Word { at, range, text: word.into(), name: std::mem::take(&mut name).into() });
@@ -384,6 +404,16 @@ mod tests {
                 r#"o-{pass+4000} {"orderId": "o-{pass+4000}"}"#,
             ]
         );
+    }
+
+    #[test]
+    fn an_id_in_an_encoded_token_and_the_scheme_of_a_url_are_kept() {
+        let token =
+            base64::prelude::BASE64_STANDARD.encode(r#"{"identity": {"org_id": "5894300"}}"#);
+        let sample =
+            format!(r#"{{"id":"o-1","org_id":"5894300","token":"{token}","ref":"https://shop"}}"#);
+        let expected = sample.replace("o-1", "o-{pass+2000}");
+        assert_eq!(first(&[("o-1", &sample)], ""), [format!("o-{{pass+2000}} {expected}")]);
     }
 
     #[test]
