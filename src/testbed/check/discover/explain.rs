@@ -154,8 +154,10 @@ pub(super) fn how_far(trial: &Trial, since: u64) -> String {
 /// Says why the samples cannot be repeated with other ids, and what to supply; `None` if they can.
 fn unvaried(Draft { input, .. }: &Draft<'_>) -> Option<String> {
     let variants = input.chains.iter().flat_map(|chain| &chain.variants);
-    let fields: SortedSet<_> =
-        variants.flat_map(|variant| &variant.fields).map(String::as_str).collect();
+    let fields: SortedSet<_> = variants
+        .flat_map(|variant| &variant.fields)
+        .filter_map(|field| field.split(" (").next())
+        .collect();
     let error = input
         .error_of_variants()
         .map(|line| format!(", and prints `{}`", shortened(line, 200)))
