@@ -319,3 +319,33 @@ fn dump(program: &Program) -> Option<Result<PathBuf, CacheError>> {
         Ok(remove_tree(&private).and_then(|()| remove_tree(&directory))?)
     }))
 }
+
+#[cfg(test)]
+mod tests {
+    use retrial_plan::{ClusterPlan, Controllers, GroupPlan};
+
+    use super::*;
+
+    #[test]
+    fn a_command_starts_a_jvm_if_it_runs_java_and_not_if_a_path_has_that_word() {
+        let (racks, names, config) = Default::default();
+        let cluster = ClusterPlan {
+            brokers: 1,
+            controllers: Controllers::default_for(1),
+            racks,
+            names,
+            config,
+        };
+        let mut plan = Plan::blank("", cluster);
+        for (command, expected) in [
+            (&["/opt/jdk/bin/java", "-jar", "app.jar"][..], true),
+            (&["sh", "-c", "exec java -jar app.jar"], true),
+            (&["python3", "/home/java/main.py"], false),
+            (&["node", "javascript.js"], false),
+        ] {
+            let program = Some(command.iter().map(ToString::to_string).collect());
+            plan.groups.insert("app".into(), GroupPlan { program, ..GroupPlan::default() });
+            assert_eq!(java_commands(&plan).count() == 1, expected, "{command:?}");
+        }
+    }
+}
