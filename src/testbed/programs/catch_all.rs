@@ -5,14 +5,14 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use retrial_env::{Address, BoxFuture, Env, Listener, Network, Stream};
+use retrial_env::{Address, BoxFuture, Env, Listener, Lock, Network, Stream};
 use retrial_machines::bootstrap;
 use retrial_plan::{Discovery, Plan, ServerKind, ServiceKind};
 use retrial_sinks::RETRY_INTERVAL;
+use retrial_types::SortedMap;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 
 use crate::handshake::{Handshake, MAX_OPENING_BYTES, Protocol, without_postgres_preamble};
-use crate::probe::{Probes, Route};
 
 /// A client that is silent for this long is taken to wait for the server.
 const SILENCE: Duration = Duration::from_millis(900);
@@ -24,6 +24,51 @@ const MYSQL_GREETING: &[u8] =
     b"\x52\0\0\0\x0a10.6.0-MariaDB\0\x01\0\0\0abcdefgh\0\xdf\xff\x21\x02\0\x3f\0\x15\
                                 \0\0\0\0\0\0\0\0\0\0ijklmnopqrst\0mysql_native_password\0";
 const SMTP_GREETING: &[u8] = b"220 retrial ESMTP\r\n";
+
+/// The most addresses that get a database.
+const MAX_ROUTES: usize = 32;
+
+/// The undeclared addresses at which programs expect a database; cheap to clone.
+#[derive(Clone, Default)]
+pub struct Routes(Arc<Lock<SortedMap<Address, Route>>>);
+
+/// Where connections to such an address go.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Route {
+    /// The trial has not decided yet.
+    Requested,
+    To(Address),
+    None,
+}
+
+impl Routes {
+    /// Returns the addresses whose connections wait for [`Routes::set`].
+    pub fn requested(&self) -> Vec<Address> {
+        let routes = self.0.lock();
+        routes
+            .iter()
+            .filter(|(_, route)| **route == Route::Requested)
+            .map(|(to, _)| to.clone())
+            .collect()
+    }
+
+    /// Passes the connections to an address on to a server, or closes them.
+    pub fn set(&self, to: &Address, server: Option<Address>) {
+        self.0.lock().insert(to.clone(), server.map_or(Route::None, Route::To));
+    }
+
+    pub(crate) fn get(&self, to: &Address) -> Option<Route> {
+        self.0.lock().get(to).cloned()
+    }
+
+    fn request(&self, to: &Address) -> Route {
+        let mut routes = self.0.lock();
+        match routes.len() < MAX_ROUTES || routes.contains_key(to) {
+            true => routes.entry(to.clone()).or_insert(Route::Requested).clone(),
+            false => Route::None,
+        }
+    }
+}
 
 /// True if a discovery accepts connections to this address, although nothing in the plan listens there.
 pub(crate) fn is_undeclared(plan: &Plan, to: &Address) -> bool {
@@ -45,8 +90,8 @@ pub(crate) fn substitute(plan: &Plan, protocol: &Protocol) -> Option<Address> {
 }
 
 /// Returns an environment in which every undeclared address accepts connections.
-pub(crate) fn with_catch_all(env: Env, plan: &Arc<Plan>, probes: &Probes) -> Env {
-    let network = CatchAll { env: env.clone(), plan: Arc::clone(plan), probes: probes.clone() };
+pub(crate) fn with_catch_all(env: Env, plan: &Arc<Plan>, routes: &Routes) -> Env {
+    let network = CatchAll { env: env.clone(), plan: Arc::clone(plan), routes: routes.clone() };
     Env { network: Arc::new(network), ..env }
 }
 
@@ -54,7 +99,7 @@ pub(crate) fn with_catch_all(env: Env, plan: &Arc<Plan>, probes: &Probes) -> Env
 struct CatchAll {
     env: Env,
     plan: Arc<Plan>,
-    probes: Probes,
+    routes: Routes,
 }
 
 impl Network for CatchAll {
@@ -75,7 +120,7 @@ impl Network for CatchAll {
 impl CatchAll {
     async fn serve(&self, mut client: DuplexStream, to: &Address) -> io::Result<()> {
         let Env { clock, network, .. } = &self.env;
-        if let Some(Route::To(_)) = self.probes.route_of(to) {
+        if let Some(Route::To(_)) = self.routes.get(to) {
             return self.pass_to_server(client, to, &[]).await;
         }
         let is_smtp =
@@ -128,7 +173,7 @@ impl CatchAll {
     ) -> io::Result<()> {
         let Env { clock, network, .. } = &self.env;
         let mut server = loop {
-            match self.probes.request_route(to) {
+            match self.routes.request(to) {
                 Route::None => return self.reject().await,
                 Route::To(address) => {
                     if let Ok(server) = network.connect(address).await {

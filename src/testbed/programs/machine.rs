@@ -299,7 +299,7 @@ impl RealProgram {
         } else {
             let env = with_host_names(env, &self.context.trial.plan, &self.context.trial.machines);
             let env = if self.is_discovered() {
-                with_catch_all(env, &self.context.trial.plan, &self.context.probes)
+                with_catch_all(env, &self.context.trial.plan, &self.context.probes.routes)
             } else {
                 env
             };

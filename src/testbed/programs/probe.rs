@@ -14,7 +14,7 @@ use retrial_sim::World;
 use retrial_sinks::Context;
 use retrial_types::{SortedMap, SortedSet};
 
-use crate::catch_all::{is_undeclared, substitute};
+use crate::catch_all::{Route, Routes, is_undeclared, substitute};
 use crate::handshake::{Handshake, MAX_OPENING_BYTES, Protocol, TLS_HANDSHAKE};
 use crate::security::{Security, Tap};
 
@@ -31,17 +31,8 @@ const MAX_TARGETS: usize = 32;
 #[derive(Clone, Default)]
 pub struct Probes {
     machines: Arc<Lock<BTreeMap<NodeName, Probe>>>,
-    /// In a discovery, the undeclared addresses at which a program expects a database.
-    routes: Arc<Lock<SortedMap<Address, Route>>>,
-}
-
-/// Where connections to such an address go.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Route {
-    /// The trial has not decided yet.
-    Requested,
-    To(Address),
-    None,
+    /// In a discovery, where connections to databases go.
+    pub routes: Routes,
 }
 
 /// The observations about one machine. Connections and timers are those of its current process.
@@ -227,36 +218,9 @@ impl Probes {
         self.with(node, |probe| {
             let unserved = probe.unserved.iter();
             let unserved =
-                unserved.filter(|(to, _)| !matches!(self.route_of(to), Some(Route::To(_))));
+                unserved.filter(|(to, _)| !matches!(self.routes.get(to), Some(Route::To(_))));
             unserved.map(|(_, since)| *since).min()
         })
-    }
-
-    /// Returns the addresses whose connections wait for [`Probes::route`].
-    pub fn waiting_for_servers(&self) -> Vec<Address> {
-        let routes = self.routes.lock();
-        routes
-            .iter()
-            .filter(|(_, route)| **route == Route::Requested)
-            .map(|(to, _)| to.clone())
-            .collect()
-    }
-
-    /// Passes the connections to an undeclared address on to a server, or closes them.
-    pub fn route(&self, to: &Address, server: Option<Address>) {
-        self.routes.lock().insert(to.clone(), server.map_or(Route::None, Route::To));
-    }
-
-    pub(crate) fn route_of(&self, to: &Address) -> Option<Route> {
-        self.routes.lock().get(to).cloned()
-    }
-
-    pub(crate) fn request_route(&self, to: &Address) -> Route {
-        let mut routes = self.routes.lock();
-        match routes.len() < MAX_TARGETS || routes.contains_key(to) {
-            true => routes.entry(to.clone()).or_insert(Route::Requested).clone(),
-            false => Route::None,
-        }
     }
 
     /// Calls `access` with the observations about a machine.

@@ -65,11 +65,11 @@ impl LateServers {
 impl Driver {
     /// Starts the servers for which connections of a program are waiting.
     pub(super) fn add_late_servers(&self) {
-        for to in self.probes.waiting_for_servers() {
+        for to in self.probes.routes.requested() {
             let server = self.late.as_ref().and_then(|late| {
                 late.server_at(&to).or_else(|| self.request_servers(late).and(late.server_at(&to)))
             });
-            self.probes.route(&to, server);
+            self.probes.routes.set(&to, server);
         }
     }
 
