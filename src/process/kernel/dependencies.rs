@@ -13,7 +13,7 @@ use std::{
     os::unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
     path::{Path, PathBuf},
     sync::Arc,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::Duration,
 };
 
 use retrial_env::Lock;
@@ -34,15 +34,15 @@ pub(crate) enum Access {
 /// The host's paths that some programs have used, whether or not those exist. Clones share them.
 #[derive(Clone, Debug)]
 pub struct Dependencies {
-    began: SystemTime,
+    began: Duration,
     /// `None` if they may depend on more.
     paths: Arc<Lock<Option<BTreeMap<PathBuf, Access>>>>,
 }
 
 impl Dependencies {
-    /// Begins to record.
-    pub fn begin() -> Self {
-        Dependencies { began: SystemTime::now(), paths: Arc::new(Lock::new(Some(BTreeMap::new()))) }
+    /// Begins to record. `began` is the host's present time, since the Unix epoch.
+    pub fn new(began: Duration) -> Self {
+        Dependencies { began, paths: Arc::new(Lock::new(Some(BTreeMap::new()))) }
     }
 
     pub(crate) fn add(&self, path: PathBuf, access: Access) {
@@ -90,7 +90,7 @@ impl Dependencies {
         let is_recent = |found: &fs::Metadata| {
             let since_epoch =
                 Duration::new(found.ctime().unsigned_abs(), found.ctime_nsec() as u32);
-            UNIX_EPOCH + since_epoch >= self.began
+            since_epoch >= self.began
         };
         let link = path.symlink_metadata().ok().filter(fs::Metadata::is_symlink);
         match path.metadata() {
@@ -146,14 +146,14 @@ mod tests {
         fs::create_dir(path("listed")).unwrap();
         fs::write(path("read"), "one").unwrap();
         let record = |began| {
-            let dependencies = Dependencies { began, ..Dependencies::begin() };
+            let dependencies = Dependencies::new(began);
             for name in ["read", "missing", "gone/file"] {
                 dependencies.add(path(name), Access::Lookup);
             }
             dependencies.add(path("listed"), Access::Listing);
             dependencies.manifest()
         };
-        assert_eq!(record(UNIX_EPOCH), None, "they have changed since then");
+        assert_eq!(record(Duration::ZERO), None, "they have changed since then");
         for (name, text, is_noticed) in [
             ("other", "", false),
             ("read", "one", false),
@@ -162,7 +162,7 @@ mod tests {
             ("listed/new", "", true),
             ("gone", "", true),
         ] {
-            let manifest = record(SystemTime::now() + Duration::from_secs(3600)).unwrap();
+            let manifest = record(Duration::MAX).unwrap();
             fs::write(path(name), text).unwrap();
             assert_eq!(Dependencies::are_unchanged(&manifest), !is_noticed, "{name}: {text}");
         }

@@ -100,6 +100,11 @@ pub(crate) fn mark_as_used(entry: &Path) -> io::Result<()> {
     fs::write(entry.join(USED), "")
 }
 
+/// Returns the host's time since the Unix epoch, for a comparison with the times of its files.
+pub(crate) fn host_time() -> Duration {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
+}
+
 /// Returns what changes if an installed file is replaced.
 pub fn version_of(file: &Path) -> impl Hash + use<> {
     (fs::metadata(file).ok().map(|found| (found.len(), found.modified().ok())), file.to_owned())

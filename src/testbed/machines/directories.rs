@@ -22,7 +22,7 @@ use retrial_kernel::{
 use retrial_plan::Plan;
 
 use crate::{
-    cache::{cached, read_cached},
+    cache::{cached, host_time, read_cached},
     copy::copy_layer,
 };
 
@@ -157,7 +157,7 @@ impl TrialDirectories {
     /// Records the host's files that its machines use, so that it can be saved.
     #[must_use]
     pub fn recording(mut self) -> Self {
-        self.dependencies = Some(Dependencies::begin());
+        self.dependencies = Some(Dependencies::new(host_time()));
         self
     }
 
