@@ -32,7 +32,6 @@ mod state;
 mod trust;
 
 pub use caller::add_callers;
-pub use catch_all::Routes;
 pub use handshake::{Handshake, Protocol};
 pub use probe::{Observations, Probe, Probes, Target, TimedWait, is_kafka_port};
 pub use servers::Servers;
