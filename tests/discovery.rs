@@ -417,6 +417,11 @@ fn an_error_path_that_writes_is_tried_with_all_members() {
 #[test]
 #[ignore = "needs Python"]
 fn records_that_change_no_final_value_do_not_pass_unasked() {
+    let project = Project::new(&[CONSUMER]);
     let flags = ["--env=MODE=overwrites", "--value", SAMPLE, "--only=error", "--pairs=0"];
-    assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["a lost write would not show"]);
+    assert_has(&project.check(1, &flags), &["overwriting resource", "is not tested"]);
+    // The answer lets another output pass, and still gives this one no verdict.
+    let waiver = "--set=contract.shipping.waive.'overwriting *'='a constant'";
+    let report = project.check(0, &[&flags[..], &["--env=INDEX=1", waiver]].concat());
+    assert_has(&report, &["unknown (records hardly change it", "1 unjudged output"]);
 }

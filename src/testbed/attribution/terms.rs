@@ -20,7 +20,7 @@ use retrial_plan::{
 
 use crate::{
     declared::Declared,
-    ids::{Work, words},
+    ids::Work,
     items::{Fields, MASKED, is_masked},
     serial::{Class, Observed, SerialRun},
     template::{self, Known, contrast, differences, quoted},
@@ -76,6 +76,8 @@ pub(crate) struct Destination {
     pub gaps: Option<(usize, usize)>,
     /// True if a request has a header that depends on its input, and is no copy of a part of that.
     has_computed_header: bool,
+    /// See [`Destination::is_mostly_unchanged`].
+    is_unchanged: bool,
 }
 
 /// One output that an input owes.
@@ -225,12 +227,9 @@ impl Terms {
                 all.insert(Untested::Sample(sample).to_string(), why);
             }
         }
-        // Beside other work, an entry with nothing of a record is a constant, such as a row in a table of sources.
-        let is_only = self.required().count() + self.owed_by_all().count() == 1;
-        let unchanged = self.required().filter(|destination| {
-            destination.is_mostly_unchanged(run) && (is_only || destination.has_copied_word(run))
-        });
-        for Destination { name, .. } in unchanged {
+        for Destination { name, .. } in
+            self.required().filter(|destination| destination.is_unchanged)
+        {
             let why = format!(
                 "nearly all records leave the entries of {name} as they were, so a lost write would not show. Pass samples \
                  that change them"
@@ -503,6 +502,7 @@ impl Destination {
             }
         }
         self.keep_totals(run);
+        self.is_unchanged = self.is_mostly_unchanged(run);
         self.gaps = gaps(run, &by_work, ids);
         let gone = self.templates.iter().enumerate().filter_map(|(index, cause)| {
             let has_sample =
@@ -725,19 +725,6 @@ impl Destination {
         10 * values.count() < run.samples.iter().filter(writes).count()
     }
 
-    /// True if one of its entries has a word of a record.
-    fn has_copied_word(&self, run: &SerialRun) -> bool {
-        let versions =
-            self.entries.iter().flatten().flatten().filter_map(|(_, value)| value.as_ref());
-        let own: BTreeSet<_> =
-            versions.flat_map(Fields::values).flat_map(|value| words(value)).collect();
-        run.ledger
-            .inputs
-            .iter()
-            .flat_map(|input| input.slots().values())
-            .any(|word| own.contains(&**word))
-    }
-
     /// True if its totals are not known after each input, because they follow no single one.
     pub fn needs_whole_input(&self) -> bool {
         self.templates.iter().any(|cause| cause.sample.is_none())
@@ -767,6 +754,7 @@ impl Destination {
                 has_totals: self.has_totals(),
                 is_state: self.entries.is_some(),
                 is_local: self.is_local,
+                is_unchanged: self.is_unchanged,
             },
         }
     }

@@ -1,6 +1,6 @@
 //! The one family of guarantees on effects, for groups, callers and inputs, and for all of their outputs or one.
 
-use retrial_history::{Deviation, ProgramEvent, Standing};
+use retrial_history::{Deviation, OutputSetup, ProgramEvent, Standing};
 use retrial_model::Model;
 use retrial_plan::Guarantee;
 
@@ -73,6 +73,13 @@ fn with_totals<'a>(
         let accepted = model.requests.of(of).filter(|it| it.accepted.is_some()).count();
         let inputs = if is_caller { accepted } else { model.consumption.works(of).len() };
         check.checked = check.checked.max(inputs as u64);
+    }
+    // Such an output would be right without the records, so it is no evidence.
+    let is_unchanged = |output: &OutputSetup| {
+        matches!(output.standing, Standing::Judged { is_unchanged: true, .. })
+    };
+    if output.is_some() && contract.select(output).any(is_unchanged) {
+        check.checked = 0;
     }
     let at_end = || Check::default().with_unfinished(model, of, found.collect());
     check.and(Check::at_end(model, at_end))

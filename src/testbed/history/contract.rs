@@ -87,6 +87,8 @@ pub enum Standing {
         is_state: bool,
         /// True if each member has its own.
         is_local: bool,
+        /// True if nearly all records leave its final state as it was. A wrong one is a violation, but a right one shows nothing.
+        is_unchanged: bool,
     },
     /// It is compared too, but a waiver is proposed for this reason. So a difference is a [`Question`].
     Asked(String),
@@ -103,6 +105,9 @@ impl Standing {
         match self {
             Standing::Asked(why) => vec![format!("it looks like {why}")],
             Standing::BestEffort(why) | Standing::NotJudged(why) => vec![why.clone()],
+            Standing::Judged { is_unchanged: true, .. } => {
+                vec!["records hardly change it, so a lost write would not show".into()]
+            }
             Standing::Judged { masked, has_totals, is_state, .. } => {
                 let more = masked.len().checked_sub(MAX_MASKED).filter(|more| *more > 0);
                 let more = more.map(|more| format!("{more} more"));

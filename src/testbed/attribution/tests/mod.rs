@@ -456,8 +456,7 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
     let answer = untested(rounded, "");
     assert!(answer.starts_with(r#"waive."overwriting prices""#), "{answer}");
     assert_eq!(untested(rounded, &answer), "");
-    assert_eq!(untested(|i, _| format!("audit id=order-{i}; sources/0 name=web"), ""), "");
-    assert_ne!(untested(|_, _| "sources/0 name=web".into(), ""), "");
+    assert_ne!(untested(|i, _| format!("audit id=order-{i}; tiers/0 name=gold"), ""), "");
     assert_eq!(untested(|i, _| format!("audit id=order-{i}; prices/0 sku=lamp price={i}"), ""), "");
 }
 
