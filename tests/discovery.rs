@@ -416,6 +416,14 @@ fn an_error_path_that_writes_is_tried_with_all_members() {
 
 #[test]
 #[ignore = "needs Python"]
+fn an_entry_that_a_timer_repeats_is_no_heartbeat_if_it_needs_a_record() {
+    let scenario = discover(&["--env=MODE=calls", "--env=REGISTRY=after-an-order"]);
+    assert_has(&scenario, &["registry/apps"]);
+    assert!(!scenario.contains("background = [\"resource registry"), "{scenario}");
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn records_that_change_no_final_value_do_not_pass_unasked() {
     let project = Project::new(&[CONSUMER]);
     let flags = ["--env=MODE=overwrites", "--value", SAMPLE, "--only=error", "--pairs=0"];

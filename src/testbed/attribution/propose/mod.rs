@@ -54,8 +54,8 @@ pub struct Inconclusive {
     is_disagreement: bool,
 }
 
-/// Proposes the contract of a group or a caller. `backlog` runs one member with all records at once. It is called only if an
-/// output may depend on the size of a batch.
+/// Proposes the contract of a group or a caller. `backlog` runs one member, first without input and then with all records at
+/// once. It is called only if an output may come from a timer, or depend on the size of a batch.
 pub fn propose(
     plan: &Plan,
     name: &str,

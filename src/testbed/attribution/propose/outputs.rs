@@ -59,7 +59,7 @@ type Pairs<'o> = Vec<(&'o Observed<'o>, Option<&'o Observed<'o>>, bool)>;
 impl Runs<'_> {
     /// `mask` has the fields that the scenario masks.
     pub fn propose(&self, mask: Vec<String>) -> Result<Proposed, Obstacle> {
-        if self.runs.iter().all(|run| is_heartbeat(run, self.name)) {
+        if self.is_heartbeat() {
             return Ok(Proposed { has_background: true, mask, ..Proposed::default() });
         }
         let by_final_value = self.runs.iter().all(|run| has_shared_entry(run, self.name));
@@ -96,6 +96,19 @@ impl Runs<'_> {
             return Err(IS_NOT_GENERATED.into());
         }
         Ok(proposed)
+    }
+
+    /// True if a timer keeps setting each entry to one value, as in a service registry. The backlog run must have set as many
+    /// before its first input, which proves that no input is needed for any of them.
+    fn is_heartbeat(&self) -> bool {
+        let entries = |run: &SerialRun| run.ledger.entries(self.name).len();
+        self.runs.iter().all(|run| is_repeated_by_timer(run, self.name)) && {
+            let backlog = (self.backlog)();
+            let early = backlog.ledger.entries(self.name);
+            is_repeated_by_timer(backlog, self.name)
+                && early.iter().all(|writes| writes[0].at < backlog.times[0])
+                && self.runs.iter().all(|run| entries(run) <= early.len())
+        }
     }
 
     fn is_generated(&self) -> bool {
@@ -474,9 +487,8 @@ fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
     })
 }
 
-/// True if each entry is set to one value without an id, both before the last input and long after it, as in a service
-/// registry. No input has changed that value, and a timer restores it without any.
-fn is_heartbeat(run: &SerialRun, name: &str) -> bool {
+/// True if each entry is set to one value without an id, both before the last input and long after it.
+fn is_repeated_by_timer(run: &SerialRun, name: &str) -> bool {
     let [_, last, end] = run.times;
     let value = |write: &Write| fields(write.output.content.fields.iter());
     let entries = run.ledger.entries(name);

@@ -142,7 +142,9 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
     let saved = |name| plan.contract.get(name).filter(|contract| contract.is_saved());
     let is_slow = names.iter().filter_map(saved).any(|contract| contract.slow);
     let trial = |plan: &Plan, is_second: bool, (silence, tail), caches: &StartCaches| {
-        let schedule = Schedule { order: order(plan, is_second), silence, tail };
+        // A backlog follows a time without input, which shows what timers write by themselves.
+        let delay = if silence == Duration::ZERO { TAIL } else { Duration::ZERO };
+        let schedule = Schedule { order: order(plan, is_second), delay, silence, tail };
         tracing::debug!(records = schedule.order.len(), ?silence, "serial run");
         let plan = Arc::new(with_one_member(plan, is_second, &schedule));
         let start = is_second.then_some(LATER);
@@ -219,8 +221,8 @@ fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
         let interval = Span(schedule.silence);
         caller.every = SpanRange { min: interval, max: interval, ..SpanRange::default() };
         caller.is_reversed = is_second;
-        caller.start =
-            if let Start::At(_) = caller.start { caller.start.clone() } else { Start::default() };
+        let start = if let Start::At(start) = caller.start { start.0 } else { Duration::ZERO };
+        caller.start = Start::At(Span(start + schedule.delay));
     }
     plan.run.idle_timeout = Some(Span(plan.idle_timeout().max(2 * schedule.tail)));
     plan.run.limit = Some(Span(plan.limit().0 + schedule.longest()));

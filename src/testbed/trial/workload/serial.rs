@@ -22,6 +22,8 @@ const MAX_SILENCES: u32 = 8;
 pub(crate) struct Schedule {
     /// The producer and the number of each record.
     pub order: Vec<(String, u64)>,
+    /// How long the programs run without input before the first record.
+    pub delay: Duration,
     /// How long the programs must have written nothing before the next record. With zero, no record waits.
     pub silence: Duration,
     /// How long the trial goes on after the last record, for outputs that wait for a timer.
@@ -32,7 +34,7 @@ impl Schedule {
     /// Returns the longest time that it can take.
     pub fn longest(&self) -> Duration {
         let each = ARRIVES_WITHIN + MAX_SILENCES * self.silence;
-        STARTS_WITHIN + each * self.order.len() as u32 + self.tail
+        STARTS_WITHIN + self.delay + each * self.order.len() as u32 + self.tail
     }
 }
 
@@ -71,7 +73,7 @@ impl Pacer {
                 })
             })
             .await;
-            clock.sleep_until(clock.now() + HEAD_START).await;
+            clock.sleep_until(clock.now() + HEAD_START + self.schedule.delay).await;
         }
         Some(*number)
     }
