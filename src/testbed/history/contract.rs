@@ -38,6 +38,8 @@ pub enum Breach {
     Differs(Vec<String>),
     /// A second serial run has more or fewer outputs for the same record.
     Disagrees(Vec<String>),
+    /// The program has received some records of a producer, and never the others.
+    Misses(Vec<String>),
 }
 
 impl Breach {
@@ -53,6 +55,11 @@ impl Breach {
                 "loses or repeats work without any fault",
                 lines,
                 "Look for a race, a buffer that is not flushed, or a decision that depends on time or on chance.",
+            ),
+            Breach::Misses(lines) => (
+                "stalls or skips records without any fault",
+                lines,
+                "Look for a consumer that has partitions and is not polled, a handler that never returns, or a seek.",
             ),
         }
     }

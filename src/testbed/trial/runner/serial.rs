@@ -173,9 +173,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             let read = |trial: &Trial| SerialRun::of(&trial.history, plan, name);
             let of_second = || saved(name).is_none().then(|| failure(&second, name)).flatten();
             let terms = match (failure(&first, name).or_else(of_second), saved(name)) {
-                (Some(why), _) => {
-                    Terms::failed(format!("its serial run without faults failed: {why}"))
-                }
+                (Some(terms), _) => terms,
                 (None, Some(contract)) => {
                     Terms::new(plan, name, contract.clone(), &mut read(&first))
                 }
@@ -273,24 +271,27 @@ fn order(plan: &Plan, is_shuffled: bool) -> Vec<(String, u64)> {
     timed.into_iter().map(|it| it.1).collect()
 }
 
-/// Returns why a run does not show what each input causes: it did not finish, or the program failed or missed an input.
-fn failure(trial: &Trial, group: &str) -> Option<String> {
+/// Returns the terms of a run that does not show what each input causes: it did not finish, or the program failed or missed
+/// an input.
+fn failure(trial: &Trial, group: &str) -> Option<Terms> {
+    let failed =
+        |why: String| Terms::failed(format!("its serial run without faults failed: {why}"));
     match &trial.end {
         TrialEnd::Finished | TrialEnd::Broken(_) => {}
-        TrialEnd::NoProgress { what } => return Some(what.clone()),
+        TrialEnd::NoProgress { what } => return Some(failed(what.clone())),
         TrialEnd::Crashed { node: client, message: what }
         | TrialEnd::SetupFailed { client, what, .. } => {
-            return Some(format!("{client}: {what}"));
+            return Some(failed(format!("{client}: {what}")));
         }
     }
     let model = Model::of(&trial.history);
     if let Some(caller) = trial.plan.callers.get(group) {
         let accepted = model.requests.of(group).filter(|it| it.accepted.is_some()).count() as u64;
         return (accepted < caller.requests).then(|| {
-            format!(
+            failed(format!(
                 "only {accepted} of {} requests were accepted. See why with `retrial run --logs`",
                 caller.requests
-            )
+            ))
         });
     }
     let seen: BTreeSet<_> = model
@@ -302,9 +303,9 @@ fn failure(trial: &Trial, group: &str) -> Option<String> {
     let first = model.consumption.seen_by(group).filter_map(|it| it.entry.delivered.first()).min();
     let mut events = first.into_iter().flat_map(|first| model.events_of_members(group, *first..));
     let error = events.find_map(|it| match it.kind.client()? {
-        ClientEvent::Error { name, message } if **name == *PROGRAM_FAILED => {
-            Some(format!("{message}. Give it records that it accepts, or declare its `effect`"))
-        }
+        ClientEvent::Error { name, message } if **name == *PROGRAM_FAILED => Some(failed(format!(
+            "{message}. Give it records that it accepts, or declare its `effect`"
+        ))),
         _ => None,
     });
     let topics = trial.plan.topics_of(&trial.plan.groups[group]);
@@ -313,11 +314,18 @@ fn failure(trial: &Trial, group: &str) -> Option<String> {
         .producers
         .iter()
         .filter(|(_, it)| !it.is_program() && topics.contains(&it.topic));
-    error.or_else(|| producers.find_map(|(name, ProducerPlan { records, .. })| {
-        let received = seen.iter().filter(|it| it.0 == name).count() as u64;
-        (received < *records).then(|| format!(
-            "it received only {received} of the {records} records of {name}, although they came one at a time. See its \
-             output with `retrial run --logs`, or declare its `effect`"
-        ))
-    }))
+    error.or_else(|| {
+        producers.find_map(|(name, ProducerPlan { records, .. })| {
+            let received = seen.iter().filter(|it| it.0 == name).count() as u64;
+            let what = format!("it received only {received} of the {records} records of {name}");
+            match received {
+                // The scenario may be wrong, rather than the program.
+                0 if *records > 0 => {
+                    Some(failed(format!("{what}. See its output with `retrial run --logs`")))
+                }
+                _ if received < *records => Some(Terms::breached(Breach::Misses(vec![what]))),
+                _ => None,
+            }
+        })
+    })
 }
