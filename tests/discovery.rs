@@ -38,6 +38,15 @@ impl Project {
         printed.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
+    /// Returns the number of trials of a discovery that succeeds, and all that it prints.
+    #[track_caller]
+    fn discovery_trials(&self, arguments: &[&str]) -> (usize, String) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
+        command.env("RETRIAL_LOG", "retrial_check::discover=debug");
+        let printed = self.check_with(command, 0, arguments);
+        (printed.matches("discovery number=").count(), printed)
+    }
+
     fn read(&self, name: &str) -> String {
         fs::read_to_string(self.0.path().join(name)).unwrap()
     }
@@ -224,14 +233,45 @@ fn brokers_and_mail_servers_accept_production_settings() {
 }
 
 #[test]
+#[ignore = "needs Python"]
+fn the_first_start_of_a_program_goes_on_with_tls_and_with_each_kind_of_service() {
+    let project = Project::new(&[CONSUMER]);
+    let flags = [
+        "--env=MODE=mails",
+        "--env=INDEX=1",
+        "--topic=paid",
+        "--value",
+        SAMPLE,
+        "--write=found.toml",
+    ];
+    // The second trial fails its peers.
+    assert_eq!(project.discovery_trials(&flags).0, 2);
+    let parts = ["tls = true", "kind = \"smtp\"", "kind = \"elasticsearch\"", "index orders"];
+    assert_has(&project.read("found.toml"), &parts);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_consumer_that_is_never_polled_again_is_a_finding() {
+    let idle = r#"
+idle = Consumer({"bootstrap.servers": "kafka:9092", "group.id": "billing", "max.poll.interval.ms": 86400000})
+idle.subscribe(["orders"])
+while not (idle.assignment() and consumer.assignment()):
+    idle.poll(0.1), consumer.poll(0.1)
+while True:"#;
+    let program = CHARGER.replace("TOPICS", "1").replace("BODY", "record.value()");
+    let program = program.replace("\nwhile True:", idle);
+    let report = Project::new(&[("main.py", &program)]).check(1, &["--value", SAMPLE]);
+    assert_has(&report, &["stalls or skips records without any fault", "received only"]);
+}
+
+#[test]
 #[ignore = "needs Python, PostgreSQL and MariaDB"]
 fn the_first_start_of_a_program_goes_on_with_the_databases_that_it_asks_for() {
     let schema = "create table if not exists parcels (id text, depot int);";
     let project = Project::new(&[CONSUMER, ("schema.sql", schema)]);
     let sample = r#"{"topic": "paid", "payload": {"order_id": "order-7", "depot_id": 42}}"#;
     fs::write(project.0.path().join("paid.jsonl"), sample).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
-    command.env("RETRIAL_LOG", "retrial_check::discover=debug");
     let flags = [
         "--records=paid.jsonl",
         "--migrations=schema.sql",
@@ -240,11 +280,12 @@ fn the_first_start_of_a_program_goes_on_with_the_databases_that_it_asks_for() {
         "--env=MYSQL_HOST=vault",
         "--write=found.toml",
     ];
-    let printed = project.check_with(command, 0, &flags);
+    let (trials, printed) = project.discovery_trials(&flags);
     // The second trial fails its peers.
-    assert_eq!(printed.matches("discovery number=").count(), 2, "{printed}");
+    assert_eq!(trials, 2, "{printed}");
     assert_has(&printed, &["postgres, database office", "At vault:3306: mysql, database archive"]);
     assert_has(&project.read("found.toml"), &["table parcels", "table copies"]);
+    assert!(!project.read("found.toml").contains("tls"), "libpq only prefers it");
 }
 
 #[test]
@@ -406,20 +447,20 @@ fn the_heartbeats_to_a_service_registry_are_no_work() {
 
 #[test]
 #[ignore = "needs Python"]
+fn an_entry_that_a_timer_repeats_is_no_heartbeat_if_it_needs_a_record() {
+    let scenario = discover(&["--env=MODE=calls", "--env=REGISTRY=after-an-order"]);
+    assert_has(&scenario, &["registry/apps"]);
+    assert!(!scenario.contains("background = [\"resource registry"), "{scenario}");
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn an_error_path_that_writes_is_tried_with_all_members() {
     let sample = r#"--value={"order_id": "ORD-10482"}"#;
     let permit = "--set=contract.shipping.permit.'topic unshipped'.reason='on call replays them'";
     let flags =
         ["--env=MODE=diverts", sample, permit, "--only=throttle", "--pairs=0", "--fail-fast"];
     assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["✗ shipping loses work"]);
-}
-
-#[test]
-#[ignore = "needs Python"]
-fn an_entry_that_a_timer_repeats_is_no_heartbeat_if_it_needs_a_record() {
-    let scenario = discover(&["--env=MODE=calls", "--env=REGISTRY=after-an-order"]);
-    assert_has(&scenario, &["registry/apps"]);
-    assert!(!scenario.contains("background = [\"resource registry"), "{scenario}");
 }
 
 #[test]

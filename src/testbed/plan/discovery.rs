@@ -15,6 +15,9 @@ pub struct Discovery {
     pub own_ports: Vec<u16>,
     /// The addresses at which a client has not responded to the likelier greeting.
     pub silent: Vec<(String, u16)>,
+    /// True if `security.tls` is set only to find out whether the programs use it. PostgreSQL does not offer it then, because
+    /// its clients accept that offer by default, and every later trial would pay for the encryption.
+    pub probes_tls: bool,
 }
 
 impl Discovery {

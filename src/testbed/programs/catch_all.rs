@@ -137,21 +137,22 @@ impl CatchAll {
                 }
             }
             greeting = None;
-            let Handshake { protocol, user, .. } = Handshake::of(&opening);
-            match (substitute(&self.plan, &protocol), protocol) {
-                (Some(address), _) => {
+            let handshake = Handshake::of(&opening);
+            match (substitute(&self.plan, &handshake.protocol), &handshake.protocol) {
+                (Some(address), protocol) => {
                     let mut server = network.connect(address).await?;
+                    // The client has had a greeting, which is one line.
+                    let is_smtp = *protocol == Protocol::Service(ServiceKind::Smtp);
+                    while is_smtp && server.read_u8().await? != b'\n' {}
                     server.write_all(&opening).await?;
                     return tokio::io::copy_bidirectional(&mut client, &mut server).await.map(drop);
                 }
                 (_, Protocol::Unknown(_)) => {}
-                // Declines encryption, after which the client names its user and its database.
-                (_, Protocol::Server(ServerKind::Postgres)) if user.is_none() => {
-                    client.write_all(b"N").await?
-                }
-                (_, Protocol::Server(kind)) if user.is_some() || !kind.is_sql() => {
+                _ if handshake.describes_server() => {
                     return self.pass_to_server(client, to, &opening).await;
                 }
+                // Declines encryption, after which the client names its user and its database.
+                (_, Protocol::Server(ServerKind::Postgres)) => client.write_all(b"N").await?,
                 _ => break,
             }
         }

@@ -66,6 +66,8 @@ pub struct Handshake {
     pub needs_tls: bool,
     pub user: Option<String>,
     pub database: Option<String>,
+    /// True if its requests have looked like those of different kinds of service.
+    pub is_ambiguous: bool,
 }
 
 impl From<Protocol> for Handshake {
@@ -90,9 +92,19 @@ impl Handshake {
     /// Keeps whichever says more.
     pub fn merge(&mut self, other: Handshake) {
         let rank = |it: &Handshake| (it.protocol.clone(), it.user.is_some(), it.database.is_some());
+        let kinds = (&self.protocol, &other.protocol);
+        let differs =
+            matches!(kinds, (Protocol::Service(one), Protocol::Service(two)) if one != two);
+        let is_ambiguous = differs || self.is_ambiguous || other.is_ambiguous;
         if rank(&other) > rank(self) {
             *self = other;
         }
+        self.is_ambiguous = is_ambiguous;
+    }
+
+    /// True if it is that of a database, and has all that is needed to start one. SQL servers need the user's name.
+    pub fn describes_server(&self) -> bool {
+        matches!(self.protocol, Protocol::Server(kind) if self.user.is_some() || !kind.is_sql())
     }
 }
 

@@ -44,6 +44,8 @@ pub struct Probe {
     pub has_found_broker: bool,
     /// The first broker or simulated service with which it tried TLS, although that is not enabled.
     pub wants_tls: Option<String>,
+    /// True if it has begun a TLS handshake with Retrial.
+    uses_tls: bool,
     /// Why its first handshake that was bound to fail has failed. It is a clause with the remedy.
     pub failed_handshake: Option<String>,
     /// The number of connections to brokers that it closed after a response.
@@ -85,6 +87,8 @@ pub struct Observations {
     pub obsolete_request: Option<String>,
     /// True if a program tried TLS although it is not enabled.
     pub wants_tls: bool,
+    /// True if a program used TLS, which is enabled.
+    pub uses_tls: bool,
     /// True if a program tried SASL although it is not enabled.
     pub wants_sasl: bool,
     /// Why a handshake of TLS or SASL has failed. It is a clause with the remedy.
@@ -190,6 +194,7 @@ impl Probes {
                 all.failed_handshake.take().or_else(|| probe.failed_handshake.clone());
             all.unknown_topics.extend(written.unknown_topics(node));
             all.wants_tls |= probe.wants_tls.is_some();
+            all.uses_tls |= probe.uses_tls;
             if plan.has_sink_at(node)
                 || (plan.servers.contains_key(&**node) && plan.run.discovery.is_none())
             {
@@ -356,6 +361,7 @@ impl Probing {
             let tap = probe.connections.get(&connection).and_then(|it| it.tap.as_ref());
             let Some(tap) = tap.filter(|_| !bytes.is_empty()) else { return Some(bytes.into()) };
             probe.failed_handshake = probe.failed_handshake.take().or_else(|| tap.failure());
+            probe.uses_tls |= tap.uses_tls();
             Some(take(tap)).filter(|it| !it.is_empty()).map(Cow::Owned)
         })
     }

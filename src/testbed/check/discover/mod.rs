@@ -33,7 +33,7 @@ use std::{path::Path, sync::Arc};
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{ClientEvent, Loss, MachineEvent, ProgramEvent, Standing};
 use retrial_hunt::Find;
-use retrial_plan::{Level, Plan, ServiceKind};
+use retrial_plan::{Discovery, Level, Plan, ServiceKind};
 use retrial_scenario::{Scenario, Variables, to_toml};
 use retrial_trial::{Protocol, find_migrations, run_discovery, setup_of};
 
@@ -283,7 +283,8 @@ impl Search<'_> {
         let plan_of = |draft: &Draft<'_>| {
             let mut plan = load(draft, purpose)?;
             economise(&mut plan);
-            plan.run.discovery = Some(draft.peers.discovery.clone());
+            let probes_tls = plan.security.tls && !draft.peers.has_tls;
+            plan.run.discovery = Some(Discovery { probes_tls, ..draft.peers.discovery.clone() });
             Ok::<_, Problem>(plan)
         };
         let first = Arc::new(plan_of(draft)?);

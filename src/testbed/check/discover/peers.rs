@@ -38,6 +38,9 @@ impl Peers {
     /// Adds what a trial of this plan has shown. Returns true if it gave a peer the wrong treatment, so that it says nothing
     /// about the program.
     pub fn learn(&mut self, asked: &Observations, plan: &Plan, compose: &Compose) -> bool {
+        // Whether a client insists on STARTTLS shows only in its errors.
+        let smtp = Protocol::Service(ServiceKind::Smtp);
+        self.has_tls |= asked.uses_tls || asked.handshakes.values().any(|it| it.protocol == smtp);
         let before = (self.discovery.clone(), self.has_tls, self.has_sasl);
         let mut is_void = false;
         for ((host, port), handshake) in &asked.handshakes {
@@ -67,10 +70,10 @@ impl Peers {
             if known.protocol == Protocol::Silent && !self.discovery.silent.contains(&address) {
                 self.discovery.silent.push(address);
             }
-            // Whether a client insists on STARTTLS shows only in its errors.
-            self.has_tls |=
-                known.needs_tls || known.protocol == Protocol::Service(ServiceKind::Smtp);
-            is_void |= *known != old && known.protocol > Protocol::Service(ServiceKind::Http);
+            self.has_tls |= known.needs_tls;
+            // A database is known here if the trial has started it. A service had the substitute that its first request suggested.
+            is_void |= *known != old
+                && (matches!(known.protocol, Protocol::Server(_)) || known.is_ambiguous);
         }
         let own = &self.discovery.own_ports;
         self.handshakes.retain(|(host, port), _| host != "localhost" || !own.contains(port));
@@ -93,10 +96,7 @@ impl Peers {
     /// Adds the servers that a running trial of this plan has asked for, once their clients have named the database.
     pub fn add_servers(&mut self, asked: &Observations, plan: &Plan) {
         for (address, handshake) in &asked.handshakes {
-            if let Protocol::Server(kind) = handshake.protocol
-                && (handshake.user.is_some() || !kind.is_sql())
-                && !plan.has_sink_at(&address.0)
-            {
+            if handshake.describes_server() && !plan.has_sink_at(&address.0) {
                 self.handshakes.entry(address.clone()).or_default().merge(handshake.clone());
             }
         }

@@ -99,7 +99,8 @@ pub(super) fn plan(draft: &Draft<'_>, purpose: Purpose) -> Plan {
     if let Some(end) = end {
         (plan.run.end, plan.run.heal) = (End::At(seconds(end)), false);
     }
-    (plan.security.tls, plan.security.sasl) = (draft.peers.has_tls, draft.peers.has_sasl);
+    plan.security.tls = draft.peers.has_tls || matches!(purpose, Purpose::Probes(_));
+    plan.security.sasl = draft.peers.has_sasl;
     if !draft.program.setup.is_empty() {
         (plan.setup.commands, plan.setup.env) =
             (draft.program.setup.clone(), draft.written_env.clone());
@@ -300,11 +301,22 @@ impl Builder<'_> {
 
     /// Adds the services that the program has not asked for.
     fn substitutes(&mut self) {
-        // With a registry, each value begins with the id of its schema.
-        if self.draft.guesses.is_framed && !self.draft.uses(ServiceKind::SchemaRegistry) {
+        let is_probed = matches!(self.purpose, Purpose::Probes(_));
+        // With a registry, each value that has a schema begins with the id of that.
+        let has_formats = self.draft.formats.iter().any(|formats| !formats.is_empty());
+        if (self.draft.guesses.is_framed || (is_probed && !has_formats))
+            && !self.draft.uses(ServiceKind::SchemaRegistry)
+        {
             self.plan
                 .services
                 .insert(Discovery::catch_all(ServiceKind::SchemaRegistry), self.registry());
+        }
+        if is_probed {
+            for kind in [ServiceKind::Smtp, ServiceKind::Elasticsearch, ServiceKind::S3] {
+                let service =
+                    ServicePlan { kind, port: kind.usual_port(), ..ServicePlan::default() };
+                self.plan.services.insert(Discovery::catch_all(kind), service);
+            }
         }
         if self.purpose != Purpose::Check {
             self.plan.services.insert(Discovery::catch_all(ServiceKind::Http), self.http(None));

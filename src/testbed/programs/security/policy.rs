@@ -69,6 +69,9 @@ impl Security {
         if to.port == SMTPS_PORT {
             terminator.require_tls();
         }
+        if self.plan.run.discovery.as_ref().is_some_and(|discovery| discovery.probes_tls) {
+            terminator.skip_postgres();
+        }
         (Box::new(terminator), Some(tap))
     }
 }

@@ -27,6 +27,8 @@ pub(super) struct StartTls {
     /// Incomplete messages.
     of_client: Vec<u8>,
     of_server: Vec<u8>,
+    /// True if PostgreSQL's `SSLRequest` is left to the server.
+    skips_postgres: bool,
 }
 
 /// What follows from the client's bytes.
@@ -39,6 +41,10 @@ pub(super) struct Output {
 }
 
 impl StartTls {
+    pub fn skip_postgres(&mut self) {
+        self.skips_postgres = true;
+    }
+
     pub fn on_client_bytes(&mut self, bytes: &[u8]) -> Output {
         let reply = |to_client, tls| Output { to_server: Vec::new(), to_client, tls };
         let is = |command: &[u8]| {
@@ -51,7 +57,7 @@ impl StartTls {
             State::Start if bytes == POSTGRES_GSS_REQUEST => {
                 (State::Start, Some(reply(b"N".as_slice(), None)))
             }
-            State::Start if bytes == POSTGRES_SSL_REQUEST => {
+            State::Start if bytes == POSTGRES_SSL_REQUEST && !self.skips_postgres => {
                 (State::Done, Some(reply(b"S", Some(Vec::new()))))
             }
             State::Smtp if is(b"STARTTLS") => {

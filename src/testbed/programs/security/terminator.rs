@@ -30,6 +30,7 @@ struct Tapped {
     /// The peer's bytes, each part after the number of further bytes that the program must read to have it.
     received: VecDeque<(usize, Vec<u8>)>,
     failure: Option<String>,
+    uses_tls: bool,
 }
 
 impl Tap {
@@ -52,6 +53,11 @@ impl Tap {
             received.pop_front();
         }
         plaintext
+    }
+
+    /// True once the program has sent bytes of TLS.
+    pub fn uses_tls(&self) -> bool {
+        self.0.lock().uses_tls
     }
 
     /// Returns why a handshake has failed that no retry can complete, as a clause with the remedy.
@@ -129,6 +135,11 @@ impl Terminator {
         }
     }
 
+    /// Offers no TLS to a client of PostgreSQL.
+    pub(super) fn skip_postgres(&mut self) {
+        self.starttls.iter_mut().for_each(|(negotiation, _)| negotiation.skip_postgres());
+    }
+
     fn on_program_bytes(&mut self, bytes: &[u8]) {
         if matches!(self.tls, Tls::Offered) {
             self.tls = Tls::Off;
@@ -140,6 +151,7 @@ impl Terminator {
         let mut result = Ok(());
         match &mut self.tls {
             Tls::On(tls) => {
+                self.tap.0.lock().uses_tls = true;
                 let decrypted = decrypt(tls, bytes, &mut plaintext);
                 let is_handshaking = tls.is_handshaking();
                 match decrypted {

@@ -121,6 +121,10 @@ fn derived(plan: &Plan, scope: Scope) -> Plan {
         expectations: Vec::new(),
         ..plan.clone()
     };
+    // The check shares this result, unless a program turns out to use TLS.
+    if let Some(discovery) = &mut plan.run.discovery {
+        plan.security.tls &= !std::mem::take(&mut discovery.probes_tls);
+    }
     plan.services.values_mut().for_each(ServicePlan::remove_faults);
     plan.servers.values_mut().for_each(|it| it.grace_period = None);
     if scope != Scope::All {
