@@ -10,6 +10,8 @@ use crate::installed::find_executable;
 const INSTALL: &str = "Install it with `conda install -c conda-forge mongodb=8.3`";
 
 const TESTED_VERSION: (u32, u32) = (8, 3);
+/// The last version with the legacy opcodes, which old drivers such as mgo need.
+const LEGACY_VERSION: (u32, u32) = (5, 0);
 
 /// While a member becomes the primary, its oplog writer spins without a system call, so no other thread would get a turn.
 /// This fail point makes it sleep now and then.
@@ -31,10 +33,11 @@ const OPTIONS: [(&str, &str); 10] = [
     ("networkMessageCompressors", "disabled"),
 ];
 
-/// Every thread that polls costs real time, and so would 200 MB of preallocated journal. Waking several workers of a
-/// recovery could block, and so let one of them spin.
-const ENGINE: &str = "log=(file_max=1MB,prealloc=false),eviction=(threads_min=1,threads_max=1),session_max=2000,\
-    rollback_to_stable=(threads=1)";
+/// Every thread that polls costs real time, and so would 200 MB of preallocated journal.
+const ENGINE: &str =
+    "log=(file_max=1MB,prealloc=false),eviction=(threads_min=1,threads_max=1),session_max=2000";
+/// Waking several workers of a recovery could block, and so let one of them spin. The legacy version has none.
+const RECOVERY: &str = ",rollback_to_stable=(threads=1)";
 const PARAMETERS: [&str; 4] = [
     "enableTestCommands=true",
     "diagnosticDataCollectionEnabled=false",
@@ -66,12 +69,15 @@ pub(super) fn command(server: &ServerPlan) -> Result<Command, String> {
     let file = find_executable("MongoDB", "mongod", "mongodb", None).map_err(|_| {
         format!("MongoDB is not installed: no directory of PATH has `mongod`. {INSTALL}")
     })?;
-    let version = VERSION.get_or_init(|| version(&file)).filter(|it| *it >= TESTED_VERSION);
+    let version = VERSION
+        .get_or_init(|| version(&file))
+        .filter(|it| *it >= TESTED_VERSION || *it == LEGACY_VERSION);
     let version = version.ok_or_else(|| {
-        format!("`mongod --version` does not show MongoDB 8.3 or later. {INSTALL}")
+        format!("`mongod --version` does not show MongoDB 5.0, or 8.3 or later. {INSTALL}")
     })?;
     let is_tuned = version == TESTED_VERSION;
-    let engine = [ENGINE, if is_tuned { TUNED_ENGINE } else { "" }].concat();
+    let recovery = if version == LEGACY_VERSION { "" } else { RECOVERY };
+    let engine = [ENGINE, recovery, if is_tuned { TUNED_ENGINE } else { "" }].concat();
     let port = internal_port(server).to_string();
     let mut options = BTreeMap::from(OPTIONS);
     options.extend([
@@ -79,6 +85,9 @@ pub(super) fn command(server: &ServerPlan) -> Result<Command, String> {
         ("replSet", replica_set(server)),
         ("wiredTigerEngineConfigString", &*engine),
     ]);
+    if version == LEGACY_VERSION {
+        options.remove("initializerShuffleSeed");
+    }
     for (name, value) in &server.config {
         if ["auth", "keyFile", "bind_ip", "dbpath", "fork", "networkMessageCompressors"]
             .contains(&name.as_str())
