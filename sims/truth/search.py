@@ -28,6 +28,8 @@ SYMPTOMS = {
 }
 # The twins that keep files never sync them, so they do lose work in a power loss.
 SKIPPED = "power-loss"
+# Two calls cannot be atomic. So even this twin is truly wrong if its caller gives up between them.
+ACCEPTED = {"web-second-call": '\n[[accept]]\nfinding = "shop loses work (failed-in-part)"\nreason = "it has no outbox"\n'}
 LATE = HOME / "late"
 # Unrelated lines at the start of a program. They change its timing, its memory layout or its random numbers.
 EDITS = {
@@ -59,7 +61,8 @@ def services():
     for shape in SHAPES:
         # A check restarts real producers, which then begin again.
         shape = replace(shape, unique=bool(shape.producer))
-        yield Service(shape.name, shape.language, shape.breaks, render(shape, [*system(shape), bug(shape)]))
+        scenario = render(shape, [*system(shape), bug(shape)]) + ACCEPTED.get(shape.name, "")
+        yield Service(shape.name, shape.language, shape.breaks, scenario)
     for file in sorted(LATE.glob("*.scenario.toml")):
         # A check ignores the steps that show the bug.
         text = file.read_text()
@@ -86,7 +89,7 @@ def check(retrial, work, service, variant):
         sys.exit(f"{' '.join(map(str, command))} ended with {process.returncode}:\n{process.stdout}{process.stderr}")
     result = json.loads(process.stdout)
     failures = []
-    for finding in result["findings"]:
+    for finding in (finding for finding in result["findings"] if finding["severity"] != "accepted"):
         claim = result["claims"][finding["claim"]]
         symptom = claim["symptom"] if finding["status"] == "violated" else "unknown"
         if claim["required"] or (symptom == SYMPTOMS[service.breaks][0] and "resent-after-restart" not in finding["title"]):

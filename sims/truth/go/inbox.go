@@ -4,7 +4,7 @@ import (
 	"os"
 )
 
-// inbox skips the orders in its deduplication table. Bug: it inserts the row before the work, not together with it.
+// inbox skips the orders in its deduplication table. Bug: it inserts the row before the work, not after it.
 func inbox() {
 	check(os.MkdirAll("inbox", 0o755))
 	client := join("billing", "orders")
@@ -20,8 +20,8 @@ func inbox() {
 				check(os.WriteFile(row, nil, 0o644))
 			}
 			work()
-			check(os.WriteFile(row, nil, 0o644))
 			charge(id)
+			check(os.WriteFile(row, nil, 0o644))
 		}
 		commit(client, orders...)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -37,18 +38,22 @@ func totalsPut() {
 // add returns the total of an order's customer, after it has replaced the customer's file atomically.
 func add(order *kgo.Record, deduplicate bool) int64 {
 	path := fmt.Sprintf("totals/%s.json", order.Key)
-	var state struct{ Total, NextOffset int64 }
+	// An offset would not do, because a key moves when partitions are added.
+	var state struct {
+		Total  int64
+		Orders []string
+	}
 	if text, err := os.ReadFile(path); !os.IsNotExist(err) {
 		check(err)
 		check(json.Unmarshal(text, &state))
 	}
-	if deduplicate && order.Offset < state.NextOffset {
+	if deduplicate && slices.Contains(state.Orders, orderID(order.Value)) {
 		return state.Total
 	}
 	var fields struct{ Amount int64 }
 	check(json.Unmarshal(order.Value, &fields))
 	state.Total += fields.Amount
-	state.NextOffset = order.Offset + 1
+	state.Orders = append(state.Orders, orderID(order.Value))
 	text, err := json.Marshal(state)
 	check(err)
 	check(os.MkdirAll("totals", 0o755))
