@@ -86,6 +86,7 @@ commands = ["cat seeds/* link > made", "if [ -e extra ]; then echo extra >> made
     assert!(!is_cached);
     // A host without overlays copies the project, and so caches nothing.
     let has_entry = fs::read_dir(cache.path().join("retrial/setup")).unwrap().count() > 1;
+    assert!(has_entry || !has_overlays(), "nothing was cached");
     assert!(run("one far old") == (cold, has_entry), "the cache has changed the trace");
     write("own", "new");
     assert_eq!(run("one far new").1, has_entry);
@@ -109,4 +110,13 @@ commands = ["cat seeds/* link > made", "if [ -e extra ]; then echo extra >> made
         let _ = fs::remove_file(entry.unwrap().path().join("work-setup/made"));
     }
     assert!(!run("uno two near extra new").1, "a damaged entry was used");
+}
+
+/// True if this user may mount an overlay in a namespace of their own.
+fn has_overlays() -> bool {
+    let directory = tempfile::tempdir().unwrap();
+    let script = "mkdir l u w m && mount -t overlay -o lowerdir=l,upperdir=u,workdir=w,userxattr none m && rm -rf w/work";
+    let mut command = Command::new("unshare");
+    command.args(["--map-root-user", "--mount", "sh", "-c", script]).current_dir(&directory);
+    command.output().is_ok_and(|output| output.status.success())
 }

@@ -1,7 +1,7 @@
 //! Records which of the host's files a run depends on, so that its result can be cached until one of them changes.
 //!
-//! That is sound because a machine gets nothing else from the host: its clock, network and random numbers are simulated, and
-//! every path that it uses is resolved by this crate.
+//! A machine's clock, network and random numbers are simulated, and every path that it uses is resolved by this crate. So all
+//! else that it gets from the host is metadata that is not hashed here: link counts, and the times of the system's files.
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
 use std::{

@@ -75,7 +75,8 @@ pub fn cached(
     Ok(entry)
 }
 
-/// Reads the entry of this kind with this key, if there is one. If `read` returns `None`, the entry is stale and is removed.
+/// Reads the entry of this kind with this key, if there is one. If `read` returns `None`, the entry is stale: it is not read
+/// again, and its files go with the next save or eviction.
 pub(crate) fn read_cached<T>(
     kind: &str,
     key: impl Hash,

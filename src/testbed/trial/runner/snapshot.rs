@@ -149,13 +149,15 @@ impl Snapshot {
         let restored = plan.is_repeatable().then(|| TrialDirectories::restore(plan, SEED, &key));
         if let Some((directories, note)) = restored.flatten() {
             tracing::debug!(note, "the result of the set-up commands is cached");
+            if note == EXCEEDED {
+                return None;
+            }
             let mut lines = note.lines();
-            let millis = lines.next().and_then(|first| first.parse().ok());
-            if millis.is_some() || note == EXCEEDED {
+            if let Some(millis) = lines.next().and_then(|first| first.parse().ok()) {
                 return Some(Snapshot {
                     directories: Some(Arc::new(directories)),
                     servers: lines.map(String::from).collect(),
-                    millis: millis?,
+                    millis,
                     ..Snapshot::default()
                 });
             }
