@@ -468,9 +468,10 @@ fn an_error_path_that_writes_is_tried_with_all_members() {
 fn records_that_change_no_final_value_do_not_pass_unasked() {
     let project = Project::new(&[CONSUMER]);
     let flags = ["--env=MODE=overwrites", "--value", SAMPLE, "--only=error", "--pairs=0"];
-    assert_has(&project.check(1, &flags), &["overwriting resource", "is not tested"]);
-    // The answer lets another output pass, and still gives this one no verdict.
+    assert_has(&project.check(2, &flags), &["a lost write would not show"]);
+    // Beside another output, it is a question. The answer still gives it no verdict.
+    let flags = [&flags[..], &["--env=INDEX=1"]].concat();
     let waiver = "--set=contract.shipping.waive.'overwriting *'='a constant'";
-    let report = project.check(0, &[&flags[..], &["--env=INDEX=1", waiver]].concat());
+    let report = project.check(0, &[&flags[..], &[waiver]].concat());
     assert_has(&report, &["unknown (records hardly change it", "1 unjudged output"]);
 }

@@ -230,11 +230,7 @@ impl Terms {
         for Destination { name, .. } in
             self.required().filter(|destination| destination.is_unchanged)
         {
-            let why = format!(
-                "nearly all records leave the entries of {name} as they were, so a lost write would not show. Pass samples \
-                 that change them"
-            );
-            all.insert(Untested::Unchanged(name).to_string(), why);
+            all.insert(Untested::Unchanged(name).to_string(), describe_unchanged(name));
         }
         all.retain(|what, _| {
             setup.contract.waiver(what).is_none() && setup.select(Some(what)).next().is_none()
@@ -262,8 +258,12 @@ impl Terms {
             |pattern: &&String| !names.iter().any(|name| matches_pattern(pattern, name));
         if let Some(pattern) = setup.contract.require.keys().find(is_unknown) {
             return Some(format!("it has no output `{pattern}`. It writes to {list}"));
-        } else if self.required().next().is_some() || self.owed_by_all().next().is_some() {
+        } else if self.required().any(|destination| !destination.is_unchanged)
+            || self.owed_by_all().next().is_some()
+        {
             return None;
+        } else if let Some(unchanged) = self.required().next() {
+            return Some(describe_unchanged(&unchanged.name));
         }
         let unjudged = setup.outputs.iter().find_map(|output| match &output.standing {
             Standing::NotJudged(why) => Some((&output.name, why)),
@@ -396,6 +396,13 @@ fn describe_first(cause: &CausedOutput, matches: &[Match]) -> Option<String> {
         cause.output,
         cause.sample.as_deref().unwrap_or("record")
     ))
+}
+
+fn describe_unchanged(name: &str) -> String {
+    format!(
+        "nearly all records leave the entries of {name} as they were, so a lost write would not show. Pass samples that \
+         change them"
+    )
 }
 
 fn describe_gone(cause: &CausedOutput, extent: &str) -> String {
