@@ -204,10 +204,51 @@ impl Terms {
         }
         let needs_whole_input = self.required().any(Destination::needs_whole_input);
         setup.needs_whole_input = needs_whole_input;
+        setup.stateful = self.stateful(&setup.contract, run);
         setup.is_general = setup.contract.is_general()
             && self.destinations.values().all(|destination| {
                 destination.unnamed.is_empty() && !destination.has_computed_header
             });
+    }
+
+    /// Returns [`ContractSetup::stateful`]. Two consecutive samples of one key show such an output, if they are equal apart
+    /// from their ids and numbers, and their outputs differ in more than copies of those.
+    fn stateful(&self, contract: &ContractPlan, run: &SerialRun) -> Vec<Arc<str>> {
+        let shape = |work: Work| {
+            let ids = contract.ids.get(&run.samples[work]).map_or(&[][..], Vec::as_slice);
+            let slots = run.ledger.inputs[work].slots().iter().filter_map(|(slot, word)| {
+                let is_varied = ids.contains(slot) || word.parse::<u32>().is_ok();
+                let is_key = slot.starts_with(Field::KEY);
+                (is_key || slot.starts_with(Field::VALUE))
+                    .then_some((slot, (is_key || !is_varied).then_some(word)))
+            });
+            Vec::from_iter(slots)
+        };
+        let contents = |destination: &Destination, work: Work| {
+            let (sample, input) = (&run.samples[work], run.ledger.inputs[work].slots());
+            let own = destination.templates.iter();
+            let own = own.filter(|cause| cause.sample.as_ref() == Some(sample));
+            let values = own.flat_map(|cause| cause.content.values());
+            let computed = values.map(|value| {
+                let value = template::fill(value, input);
+                let is_copy = input.values().any(|word| *word == value);
+                (!is_copy).then(|| template::generalise(&value, input))
+            });
+            Vec::from_iter(computed)
+        };
+        let works: BTreeMap<_, Work> = run.classes.iter().zip(0..).collect();
+        let works = Vec::from_iter(works.into_values());
+        let mut pairs = Vec::from_iter(works.windows(2).map(|pair| (pair[0], pair[1])));
+        pairs.retain(|&(first, second)| {
+            let has_key = shape(first).iter().any(|(slot, _)| slot.starts_with(Field::KEY));
+            has_key && run.samples[first] != run.samples[second] && shape(first) == shape(second)
+        });
+        let stateful = self.required().filter(|destination| {
+            let differs =
+                |&(first, second)| contents(destination, first) != contents(destination, second);
+            pairs.iter().any(differs)
+        });
+        stateful.map(|destination| destination.name.clone()).collect()
     }
 
     /// Returns what the contract leaves untested, and does not waive.

@@ -42,6 +42,11 @@ impl Coverage {
             let records = crate::stage::RECORDS;
             self.gaps.push(format!("aborted records, and a backlog of more than {records} (a total is not known for those)"));
         }
+        if stage.is_stateful() {
+            self.gaps.push(
+                "duplicate and rejected records (later outputs of their key are not known)".into(),
+            );
+        }
     }
 
     pub fn singles(&self) -> Share {

@@ -156,7 +156,9 @@ impl Site<'_> {
             Fault::Malformed => send(Basic::Malformed),
             Fault::Tombstone => send(Basic::Tombstone),
             Fault::LargeRecord => send(Basic::LargeRecord),
-            Fault::Duplicate if plan.has_programs() => send(Basic::Duplicate),
+            Fault::Duplicate if plan.has_programs() && !stage.is_stateful() => {
+                send(Basic::Duplicate)
+            }
             Fault::MissingKey if has_keys && !stage.has_totals() && !stage.is_compacted(topic) => {
                 send(Basic::MissingKey)
             }
@@ -309,6 +311,7 @@ impl Site<'_> {
             Fault::BulkItem if self.is_bulk() => {
                 calls_to("ITEM *".into(), Basic::TooManyRequests, self.lasts)
             }
+            Fault::Reject if self.stage.is_stateful() => return None,
             // Only a group's record can be excused.
             Fault::Reject if is_service && plan.callers.is_empty() && plan.inputs.is_empty() => {
                 calls_to(self.rejectable()?, Basic::RejectCall, Span(2 * GIVES_UP_WITHIN))

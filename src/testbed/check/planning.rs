@@ -118,12 +118,33 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         rounds.extend(alone);
     }
     rounds.extend(further);
+    rounds.extend(within_stories(stage, points));
     // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
     let is_fruitful = |round: &Round| {
         matches!(round.fault(), Some(Fault::Error | Fault::Unavailable | Fault::Refuse))
     };
     rounds.sort_by_key(|round| (!is_fruitful(round), round.fault()));
     rounds
+}
+
+/// Returns rounds that inject a fault in the middle of a story: an error for each kind of write, which a later record may
+/// overtake, and SIGKILL after a commit. A burst brings a whole story in one poll, so the records come one by one. Of two
+/// consecutive ones, at most one is the last of its story.
+fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
+    if !stage.has_stories() {
+        return Vec::new();
+    }
+    let mut errors = injections(stage, Fault::Error, points);
+    errors.retain(|error| error.point.is_write);
+    let mut kills = injections(stage, Fault::Kill, points);
+    kills.retain(|kill| kill.point.fits(Aim::Commit));
+    let rounds = errors.into_iter().chain(kills).flat_map(|fault| {
+        [1, 2].map(|count| Round {
+            faults: vec![Injection { count, ..fault.clone() }],
+            load: Load::Trickle,
+        })
+    });
+    rounds.collect()
 }
 
 /// Returns an error for each write of a kind that one record makes several times. Each may have error handling of its own.

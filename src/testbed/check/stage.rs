@@ -168,9 +168,26 @@ impl Stage {
         Some(stage)
     }
 
-    /// True if a number or a final state is judged, which every record of the input changes.
+    /// True if its rounds send stories: consecutive samples with the same key.
+    pub fn has_stories(&self) -> bool {
+        let mut producers =
+            self.plan.producers.iter().filter(|(_, producer)| producer.key.is_some());
+        self.plan.run.paced
+            && producers.any(|(name, producer)| {
+                let pass = keys_and_partitions(&self.plan, name, producer.samples.len() as u64, 1);
+                pass.unwrap_or_default().windows(2).any(|pair| pair[0].0 == pair[1].0)
+            })
+    }
+
+    /// True if the content of an output depends on the earlier records of its key, so that no fault may add or remove one.
+    pub fn is_stateful(&self) -> bool {
+        self.setup.contracts.values().any(|contract| !contract.stateful.is_empty())
+    }
+
+    /// True if a number, a final state or a stateful output is judged, which every record of the input changes.
     pub fn has_totals(&self) -> bool {
         self.setup.contracts.values().any(|it| it.has_totals())
+            || self.is_stateful()
             || self.plan.final_states().next().is_some()
     }
 

@@ -23,6 +23,9 @@ pub struct ContractSetup {
     pub needs_whole_input: bool,
     /// True if an input that the serial run does not have is judged as exactly as one that it has.
     pub is_general: bool,
+    /// The outputs whose content depends on the earlier records of a key, such as a running total. The serial run shows that
+    /// content only for keys that get exactly their planned records.
+    pub stateful: Vec<Arc<str>>,
     /// What was not tested, and keeps a check from passing.
     pub untested: Vec<Question>,
     /// Why nothing can be judged, with the remedy. Its subject is "it", the program.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Change, Deviation, ProgramEvent, Question, Uncertainty};
+use retrial_history::{Change, Deviation, Field, ProgramEvent, Question, Uncertainty};
 
 use super::subject::{Role, Subject};
 use crate::{
@@ -90,7 +90,34 @@ impl Subject {
             .into_iter()
             .chain(questions)
             .for_each(|(cause, event)| self.emit(None, cause, event));
+        doubts.extend(self.altered_history());
         doubts.iter().for_each(|reason| self.doubt(reason));
+    }
+
+    /// Describes a record that lacks a stateful output after an earlier one of its key was diverted. No serial run has that
+    /// history, so another value may be right. Totals are not concerned, because they allow for the share of such a record.
+    fn altered_history(&self) -> Option<String> {
+        let (judge, inputs) = (self.judge(), &self.ledger.inputs);
+        let key = |work: usize| {
+            let fields = inputs[work].content.fields.iter();
+            Vec::from_iter(fields.filter(|field| field.name.starts_with(Field::KEY)))
+        };
+        let stateful = self.terms.setup.stateful.iter().map(|name| &self.terms.destinations[name]);
+        let mut diverted = (0..inputs.len()).filter(|work| inputs[*work].diverted_to.is_some());
+        diverted.find_map(|first| {
+            let mut later = (first + 1..inputs.len())
+                .filter(|work| key(*work) == key(first) && inputs[*work].diverted_to.is_none());
+            later.find_map(|work| {
+                let (input, class) = (&inputs[work], judge.class(work));
+                let lacking = stateful.clone().find(|destination| {
+                    destination.effects(&class).any(|effect| input.count(effect) == 0)
+                })?;
+                Some(format!(
+                    "{} was diverted, and what {input} owes at {} depends on it. Mask the fields that depend on earlier records",
+                    inputs[first], lacking.name
+                ))
+            })
+        })
     }
 
     /// Returns the hand-written entries that are not only on the way, each with its effect.
