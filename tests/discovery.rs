@@ -10,10 +10,10 @@ const SAMPLE: &str = r#"{"order_id": "A", "weight": 3}"#;
 const CONSUMER: (&str, &str) = ("main.py", include_str!("fixtures/programs/undeclared.py"));
 
 /// A directory with a `main.py`.
-struct Project(TempDir);
+pub(crate) struct Project(TempDir);
 
 impl Project {
-    fn new(files: &[(&str, &str)]) -> Project {
+    pub fn new(files: &[(&str, &str)]) -> Project {
         let directory = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let file = directory.path().join(name);
@@ -25,7 +25,7 @@ impl Project {
 
     /// Returns all that a check prints, which has to end with this exit code.
     #[track_caller]
-    fn check(&self, code: i32, arguments: &[&str]) -> String {
+    pub fn check(&self, code: i32, arguments: &[&str]) -> String {
         self.check_with(Command::new(env!("CARGO_BIN_EXE_retrial")), code, arguments)
     }
 
@@ -61,7 +61,7 @@ fn discover(arguments: &[&str]) -> String {
 }
 
 #[track_caller]
-fn assert_has(text: &str, parts: &[&str]) {
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "{part}\n{text}");
     }
@@ -235,15 +235,9 @@ fn brokers_and_mail_servers_accept_production_settings() {
 #[test]
 #[ignore = "needs Python"]
 fn the_first_start_of_a_program_goes_on_with_tls_and_with_each_kind_of_service() {
-    let project = Project::new(&[CONSUMER]);
-    let flags = [
-        "--env=MODE=mails",
-        "--env=INDEX=1",
-        "--topic=paid",
-        "--value",
-        SAMPLE,
-        "--write=found.toml",
-    ];
+    let sample = r#"{"topic": "paid", "payload": {"order_id": "order-7"}}"#;
+    let project = Project::new(&[CONSUMER, ("paid.jsonl", sample)]);
+    let flags = ["--env=MODE=mails", "--env=INDEX=1", "--records=paid.jsonl", "--write=found.toml"];
     // The second trial fails its peers.
     assert_eq!(project.discovery_trials(&flags).0, 2);
     let parts = ["tls = true", "kind = \"smtp\"", "kind = \"elasticsearch\"", "index orders"];
@@ -252,16 +246,12 @@ fn the_first_start_of_a_program_goes_on_with_tls_and_with_each_kind_of_service()
 
 #[test]
 #[ignore = "needs Python"]
-fn a_consumer_that_is_never_polled_again_is_a_finding() {
-    let idle = r#"
-idle = Consumer({"bootstrap.servers": "kafka:9092", "group.id": "billing", "max.poll.interval.ms": 86400000})
-idle.subscribe(["orders"])
-while not (idle.assignment() and consumer.assignment()):
-    idle.poll(0.1), consumer.poll(0.1)
-while True:"#;
-    let program = CHARGER.replace("TOPICS", "1").replace("BODY", "record.value()");
-    let program = program.replace("\nwhile True:", idle);
-    let report = Project::new(&[("main.py", &program)]).check(1, &["--value", SAMPLE]);
+fn a_consumer_that_stops_fetching_in_a_serial_run_is_a_finding() {
+    let body =
+        r#"record.value() if record.offset() < 12 else consumer.pause(consumer.assignment())"#;
+    let program = CHARGER.replace("TOPICS", "1").replace("BODY", body);
+    let flags = ["--topic=orders", "--value", SAMPLE, "--only=error", "--pairs=0"];
+    let report = Project::new(&[("main.py", &program)]).check(1, &flags);
     assert_has(&report, &["stalls or skips records without any fault", "received only"]);
 }
 

@@ -38,6 +38,7 @@ mod servers;
 mod services;
 mod setup;
 mod stores;
+mod stories;
 mod tidy;
 mod truth;
 mod worlds;

@@ -336,6 +336,7 @@ fn infer_scenario(
             .filter(|it| it.starts_with("run.tune-runtimes"))
             .cloned()
             .collect(),
+        needs_order: args.expect.contains(&retrial_check::Semantics::Ordered),
         is_to_be_saved: args.write.is_some(),
     };
     let phase = move |updates: Updates| {

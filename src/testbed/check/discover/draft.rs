@@ -59,6 +59,8 @@ pub struct Program {
     pub outputs: Vec<(String, Option<Level>)>,
     /// Those of `--set` that apply to the trials of the discovery too.
     pub overrides: Vec<String>,
+    /// True with `--expect ordered`.
+    pub needs_order: bool,
     /// True with `--write`.
     pub is_to_be_saved: bool,
 }
@@ -488,10 +490,9 @@ impl<'p> Draft<'p> {
             .map(|it| (&**it, 2))
             .chain(files.map(|it| (it, 0)))
             .map(|(it, depth)| project::read_all(Path::new(it), depth));
-        self.input = Input::new(chains(
-            &samples,
-            &(seeds.collect::<String>() + &self.program.setup.join("\n")),
-        ));
+        let seeds = seeds.collect::<String>() + &self.program.setup.join("\n");
+        let needs_order = self.program.needs_order;
+        self.input = Input::new(chains(&samples, &seeds, needs_order), needs_order);
         true
     }
 }

@@ -12,6 +12,7 @@ use super::draft::Draft;
 use super::plan::written;
 use super::probes::{SECOND, is_error};
 use super::samples::Sample;
+use super::variants::Variant;
 use crate::points::activities;
 
 /// Why a discovery cannot go on.
@@ -304,6 +305,13 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
             draft.input.best(index).map(|it| it.0.fields.join(", ")).filter(|it| !it.is_empty());
         let note = fields.map(|it| format!("Varied in {}: {it}", chain.origins()));
         notes.extend(note.filter(|it| !notes.contains(it)));
+        if let Some((Variant { entity: Some(entity), samples, .. }, _)) = draft.input.best(index) {
+            let origins = chain.origins();
+            notes.push(match chain.samples.len() {
+                1 => format!("Each {entity} of {origins} gets {} records", samples.len()),
+                _ => format!("Every other {entity} of {origins} gets its first record again"),
+            });
+        }
     }
     notes.extend(
         draft.guesses.moves_times.then(|| {

@@ -331,7 +331,7 @@ impl Search<'_> {
         let mut chains = std::mem::take(&mut draft.input).chains;
         for chain in &mut chains {
             let mut fit = |samples: &[Sample]| {
-                draft.input = Input::new(vec![Chain::unvaried(samples)]);
+                draft.input = Input::new(vec![Chain::unvaried(samples)], false);
                 load(draft, Purpose::Probes(FIRST_PROBE))
             };
             fit(&chain.samples).map_err(|it| Problem {
@@ -339,11 +339,11 @@ impl Search<'_> {
                 ..it
             })?;
             chain.variants.retain(|it| fit(&it.samples).is_ok());
-            if chain.variants.is_empty() {
+            if chain.variants.iter().all(|variant| variant.entity.is_some()) {
                 *chain = Chain::unvaried(&chain.samples);
             }
         }
-        draft.input = Input::new(chains);
+        draft.input = Input::new(chains, draft.program.needs_order);
         Ok(())
     }
 }

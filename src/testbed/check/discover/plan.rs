@@ -10,7 +10,6 @@ use retrial_trial::Protocol;
 
 use super::draft::{Draft, HOST};
 use super::peers::{Address, Peer};
-use super::probes::GAP;
 use super::samples::{LITERAL_BRACE, Sample};
 use crate::faults::step;
 use crate::stage::BACKOFF;
@@ -19,8 +18,6 @@ use crate::stage::BACKOFF;
 const RECORDS: u64 = 40;
 /// The virtual time in which a program has to join a group, or to send its records and exit.
 pub(super) const START_SECONDS: u64 = 90;
-/// The seconds after the last probe, for a program that flushes every minute.
-const TAIL: u64 = 65;
 /// The seconds without a fault at the start of [`Purpose::Failures`], and those for each peer.
 pub(super) const CALM: u64 = 20;
 const OUTAGE: u64 = 60;
@@ -83,15 +80,7 @@ pub(super) fn plan(draft: &Draft<'_>, purpose: Purpose) -> Plan {
     builder.program();
     builder.contracts();
     let end = match purpose {
-        Purpose::Probes(start) => Some(
-            draft
-                .input
-                .probes(start)
-                .iter()
-                .flatten()
-                .map(|probe| probe.at + TAIL)
-                .fold(START_SECONDS, u64::max),
-        ),
+        Purpose::Probes(start) => Some(draft.input.end(start).max(START_SECONDS)),
         Purpose::Failures => Some(builder.fail_peers()),
         Purpose::Check => None,
     };
@@ -340,14 +329,16 @@ impl Builder<'_> {
         let sources = match self.purpose {
             Purpose::Probes(start) => {
                 probes = input.probes(start);
-                let gap = 1_000 * GAP * probes.len() as u64;
                 // A caller has one template.
                 let size = if program.request.is_some() { 1 } else { usize::MAX };
-                let sources = probes.iter().flat_map(|own| own.chunks(size)).map(|own| Source {
-                    samples: own.iter().map(|probe| &probe.sample).collect(),
-                    start: own[0].at,
-                    count: own.len() as u64,
-                    every: millis(gap, gap),
+                let sources = probes.iter().flat_map(|own| own.chunks(size)).map(|own| {
+                    let gap = own.get(1).map_or(0, |second| 1_000 * (second.at - own[0].at));
+                    Source {
+                        samples: own.iter().map(|probe| &probe.sample).collect(),
+                        start: own[0].at,
+                        count: own.len() as u64,
+                        every: millis(gap, gap),
+                    }
                 });
                 sources.collect()
             }

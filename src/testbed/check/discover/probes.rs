@@ -3,6 +3,9 @@
 //! A trial sends each sample unchanged, and then its variants, a few seconds apart. The best variant is the one whose effects
 //! are most like those of the original, and of those the one that changes most. This only chooses the input: what each
 //! record owes is in the contract.
+//!
+//! A story takes the place of its variant if the program accepts it, and if it tests something new: the order of a key,
+//! a number that the program remembers, or an entry that returns after its removal. Others would only get a longer contract.
 
 use std::{cmp::Reverse, sync::Arc};
 
@@ -15,7 +18,9 @@ use super::variants::{Chain, Variant};
 use crate::outputs::looks_like_work;
 
 /// The seconds between two probes.
-pub(super) const GAP: u64 = 3;
+const GAP: u64 = 3;
+/// The seconds after the last probe, for a program that flushes every minute.
+const TAIL: u64 = 65;
 pub(super) const SECOND: u64 = 1_000_000_000;
 
 /// The index of a chain, and that of its variant or `None` for the original.
@@ -24,6 +29,8 @@ type Id = (usize, Option<usize>);
 /// One record or request.
 pub(super) struct Probe {
     id: Id,
+    /// Its index among the samples of its variant.
+    step: usize,
     /// When it is sent, in seconds.
     pub at: u64,
     pub sample: Sample,
@@ -38,6 +45,10 @@ pub(super) struct Effects {
     pub named: SortedSet<Arc<str>>,
     /// The words without digits at each destination, such as `CONFIRMED`.
     words: SortedSet<(Arc<str>, String)>,
+    /// The last value of each field with a digit, by the index of the sample, the destination and the field.
+    numbers: SortedMap<(usize, Arc<str>, Arc<str>), Arc<str>>,
+    /// Whether it has only removed entries, by the index of the sample and the destination.
+    removes: SortedMap<(usize, Arc<str>), bool>,
     /// The first line that reports an error.
     pub error: Option<String>,
     pub has_failed: bool,
@@ -47,6 +58,8 @@ pub(super) struct Effects {
 #[derive(Default)]
 pub(super) struct Input {
     pub chains: Vec<Chain>,
+    /// True if keys have to recur, so that their order can be checked.
+    needs_order: bool,
     tried: SortedMap<Id, Effects>,
 }
 
@@ -102,6 +115,28 @@ impl Effects {
             .find(|name| words(name).any(|it| ["dlq", "dlt", "dead", "deadletter"].contains(&&*it)))
     }
 
+    /// True if the second record of a story changes a number that is the same for the first records of two entities, as a
+    /// running total does. A time or a serial key differs for those too.
+    fn depends_on_history(&self, single: &Effects) -> bool {
+        self.numbers.iter().any(|(key @ (_, destination, field), first)| {
+            let second = self.numbers.get(&(1, destination.clone(), field.clone()));
+            single.numbers.get(key) == Some(first) && second.is_some_and(|second| second != first)
+        })
+    }
+
+    /// True if the sample with this index has caused work before the next was sent.
+    fn works_at(&self, step: usize) -> bool {
+        self.work.iter().any(|destination| self.removes.contains_key(&(step, destination.clone())))
+    }
+
+    /// True if the sample with this index removes from a destination what the first has written.
+    fn undoes_first(&self, step: usize) -> bool {
+        self.work.iter().any(|destination| {
+            let removes = |step| self.removes.get(&(step, destination.clone())).copied();
+            (removes(0), removes(step)) == (Some(false), Some(true))
+        })
+    }
+
     /// True if a variant takes the path of its original. Other destinations than those with its ids may be filled only once.
     fn follows(&self, original: &Effects) -> bool {
         !self.has_failed
@@ -112,8 +147,8 @@ impl Effects {
 }
 
 impl Input {
-    pub fn new(chains: Vec<Chain>) -> Input {
-        Input { chains, tried: SortedMap::new() }
+    pub fn new(chains: Vec<Chain>, needs_order: bool) -> Input {
+        Input { chains, needs_order, tried: SortedMap::new() }
     }
 
     /// Forgets all results, because the program's environment has changed.
@@ -121,22 +156,40 @@ impl Input {
         self.tried = SortedMap::new();
     }
 
-    /// Returns the probes of each producer. The producers take turns from `start` on.
+    fn is_story(&self, (chain, variant): Id) -> bool {
+        variant.is_some_and(|variant| self.chains[chain].variants[variant].entity.is_some())
+    }
+
+    /// Returns the probes of each producer, from `start` on. Stories wait until all else has been flushed, because a key that
+    /// recurs may make the program fail, and with it a whole batch.
     pub fn probes(&self, start: u64) -> Vec<Vec<Probe>> {
         let mut ids: Vec<Id> = (0..self.chains.len()).map(|it| (it, None)).collect();
-        for (index, chain) in self.chains.iter().enumerate().filter(|(it, _)| self.is_open(*it)) {
-            ids.extend(
-                (0..chain.variants.len())
-                    .map(|it| (index, Some(it)))
-                    .filter(|it| !self.tried.contains_key(it)),
-            );
+        for chain in 0..self.chains.len() {
+            let is_open = self.is_open(chain);
+            ids.extend(self.untried(chain).filter(|id| is_open || self.is_story(*id)));
         }
         ids.sort_by_key(|it| it.1);
+        let (stories, others) = ids.into_iter().partition(|id| self.is_story(*id));
+        let mut all = self.schedule(others, start);
+        let last = all.iter().flatten().map(|probe| probe.at).fold(start, u64::max);
+        all.extend(self.schedule(stories, last + TAIL));
+        all
+    }
+
+    /// Returns the second until which the outputs of those probes are awaited.
+    pub fn end(&self, start: u64) -> u64 {
+        let wait = |probe: &Probe| if self.is_story(probe.id) { GAP } else { TAIL };
+        self.probes(start).iter().flatten().map(|probe| probe.at + wait(probe)).fold(0, u64::max)
+    }
+
+    /// Divides probes among producers, which take turns from `start` on.
+    fn schedule(&self, ids: Vec<Id>, start: u64) -> Vec<Vec<Probe>> {
         let mut producers: Vec<Vec<Probe>> = Vec::new();
         for id in ids {
             let chain = &self.chains[id.0];
-            for sample in id.1.map_or(&chain.samples, |it| &chain.variants[it].samples) {
-                let probe = Probe { id, at: 0, sample: sample.clone() };
+            let samples = id.1.map_or(&chain.samples, |it| &chain.variants[it].samples);
+            for (step, sample) in samples.iter().enumerate() {
+                let probe = Probe { id, step, at: 0, sample: sample.clone() };
                 match producers.iter_mut().find(|it| it[0].sample.has_layout_of(sample)) {
                     Some(producer) => producer.push(probe),
                     None => producers.push(vec![probe]),
@@ -187,6 +240,16 @@ impl Input {
                 continue;
             };
             let is_work = looks_like_work(output) && !matches!(output.change, Change::Rejected(_));
+            let Probe { id, step, .. } = probes[current];
+            let removes = &mut all.entry(id).or_default().removes;
+            *removes.entry((step, output.destination.clone())).or_insert(true) &=
+                matches!(output.change, Change::Delete(_));
+            let fields =
+                output.content.fields.iter().filter(|field| is_work && !field.is_incidental);
+            for field in fields.filter(|field| field.value.contains(char::is_numeric)) {
+                let key = (step, output.destination.clone(), field.name.clone());
+                all.entry(id).or_default().numbers.insert(key, field.value.clone());
+            }
             // A batch is written while another record is in hand.
             let named: Vec<_> =
                 (0..=current).filter(|it| self.is_named(probes[*it].id, output)).collect();
@@ -241,36 +304,56 @@ impl Input {
         let accepted = tried.filter(|(_, variant, it)| {
             it.follows(original) || (variant.fields.is_empty() && !it.has_failed)
         });
-        let best = accepted.max_by_key(|(index, variant, it)| {
-            let shared = it.work.iter().filter(|it| original.work.contains(*it)).count();
-            let words = |counts: &dyn Fn(&Arc<str>) -> bool| {
-                it.words.iter().filter(|it| counts(&it.0) && original.words.contains(*it)).count()
-            };
-            // A fresh value of any field may fill a table of names, as the original has. So the outputs with its ids come first.
-            let with_ids =
-                (words(&|it| original.named.contains(it)), variant.has_ids && !it.named.is_empty());
-            let others = (
-                shared,
-                words(&|name| it.work.is_empty() || it.work.contains(name)),
-                it.error.is_none(),
-            );
-            (
-                !it.work.is_empty(),
-                with_ids,
-                others,
-                it.named.len().min(shared.max(1)),
-                variant.fields.len(),
-                Reverse(*index),
-            )
+        let (stories, singles): (Vec<_>, Vec<_>) =
+            accepted.partition(|(_, variant, _)| variant.entity.is_some());
+        let (index, variant, effects) =
+            singles.into_iter().max_by_key(|(index, variant, it)| {
+                let shared = it.work.iter().filter(|it| original.work.contains(*it)).count();
+                let words = |counts: &dyn Fn(&Arc<str>) -> bool| {
+                    it.words
+                        .iter()
+                        .filter(|it| counts(&it.0) && original.words.contains(*it))
+                        .count()
+                };
+                // A fresh value of any field may fill a table of names, as the original has. So the outputs with its ids come first.
+                let with_ids = (
+                    words(&|it| original.named.contains(it)),
+                    variant.has_ids && !it.named.is_empty(),
+                );
+                let others = (
+                    shared,
+                    words(&|name| it.work.is_empty() || it.work.contains(name)),
+                    it.error.is_none(),
+                );
+                (
+                    !it.work.is_empty(),
+                    with_ids,
+                    others,
+                    it.named.len().min(shared.max(1)),
+                    variant.fields.len(),
+                    Reverse(*index),
+                )
+            })?;
+        let story = stories.into_iter().find(|(_, Variant { samples, .. }, story)| {
+            index == 0
+                && story.works_at(samples.len() - 1) == story.works_at(0)
+                && (story.error.is_none() || effects.error.is_some())
+                && match variant.samples.len() {
+                    1 => self.needs_order || story.depends_on_history(effects),
+                    count => effects.undoes_first(count - 1),
+                }
         });
-        best.map(|(_, variant, effects)| (variant, effects))
+        Some(story.map_or((variant, effects), |(_, variant, effects)| (variant, effects)))
+    }
+
+    fn untried(&self, chain: usize) -> impl Iterator<Item = Id> {
+        let all = (0..self.chains[chain].variants.len()).map(move |variant| (chain, Some(variant)));
+        all.filter(|id| !self.tried.contains_key(id))
     }
 
     /// True if the program has accepted no variant of a chain, and some have not been tried.
     fn is_open(&self, chain: usize) -> bool {
-        self.best(chain).is_none()
-            && (0..self.chains[chain].variants.len())
-                .any(|it| !self.tried.contains_key(&(chain, Some(it))))
+        self.best(chain).is_none() && self.untried(chain).any(|id| !self.is_story(id))
     }
 
     /// True if the program has accepted no variant of this chain, although it has of another.
@@ -278,8 +361,17 @@ impl Input {
         !self.tried.is_empty() && self.best(chain).is_none() && !self.is_fixed()
     }
 
+    /// True if a chain is open, or if another variant has stopped the program before the first story.
     pub fn needs_trial(&self) -> bool {
-        (0..self.chains.len()).any(|it| self.is_open(it))
+        let has_reached_story = self.tried.keys().any(|id| self.is_story(*id));
+        (0..self.chains.len()).any(|chain| {
+            let is_first =
+                |(best, _): (&Variant, _)| std::ptr::eq(best, &self.chains[chain].variants[0]);
+            self.is_open(chain)
+                || (!has_reached_story
+                    && self.best(chain).is_some_and(is_first)
+                    && self.untried(chain).any(|id| self.is_story(id)))
+        })
     }
 
     /// Returns the first sample of each chain, with the effects of the unchanged chain.

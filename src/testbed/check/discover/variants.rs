@@ -4,6 +4,9 @@
 //! the samples whose order Kafka keeps, so each pass is a history that the program could see in production. Names and shapes
 //! only suggest which words are ids. Whether one may change, or refers to something that has to exist, is tried (`probes`).
 //!
+//! The last variant may be a *story*: further records about the entity that the key names, each with its own event ids. A single
+//! sample is repeated, and several are followed by the first again, as in save, delete, save.
+//!
 //! Texts are edited in place and never parsed, which keeps their layout and works for any textual format.
 
 use std::ops::Range;
@@ -16,6 +19,8 @@ use super::samples::Sample;
 
 /// More than the passes of any trial, so that the ranges of two ids never meet.
 const PASSES: u64 = 2_000;
+/// The copies of a sample in a story. Each has its share of an id's range, since a trial has that many times fewer passes.
+const STORY: u64 = 3;
 const MAX_IDS: usize = 16;
 /// The most variants of one chain that change different ids.
 const MAX_VARIANTS: usize = 9;
@@ -74,6 +79,8 @@ pub(super) struct Variant {
     pub words: Vec<String>,
     /// True if they all look like ids.
     pub has_ids: bool,
+    /// If it is the story of the first variant, the name of the field that stays the same within a pass.
+    pub entity: Option<String>,
 }
 
 /// A word of a sample.
@@ -91,8 +98,9 @@ struct Word {
 #[derive(Default)]
 struct Ranges(SortedMap<(String, u32), u64>);
 
-/// Groups samples into chains. `seeds` is the text of the data that exists before the first record.
-pub(super) fn chains(samples: &[Sample], seeds: &str) -> Vec<Chain> {
+/// Groups samples into chains. `seeds` is the text of the data that exists before the first record. With `needs_order`, the
+/// records of a story differ even if their only id is the key.
+pub(super) fn chains(samples: &[Sample], seeds: &str, needs_order: bool) -> Vec<Chain> {
     let mut groups: Vec<Vec<Sample>> = Vec::new();
     for sample in samples {
         let follows =
@@ -107,7 +115,7 @@ pub(super) fn chains(samples: &[Sample], seeds: &str) -> Vec<Chain> {
         .into_iter()
         .map(|samples| {
             let fixed = format!("{seeds}\n{}", decoded(&samples));
-            Chain { variants: variants(&samples, &fixed, &mut ranges), samples }
+            Chain { variants: variants(&samples, &fixed, needs_order, &mut ranges), samples }
         })
         .collect()
 }
@@ -125,7 +133,12 @@ fn decoded(samples: &[Sample]) -> String {
     texts.collect::<Vec<_>>().join("\n")
 }
 
-fn variants(samples: &[Sample], seeds: &str, ranges: &mut Ranges) -> Vec<Variant> {
+fn variants(
+    samples: &[Sample],
+    seeds: &str,
+    needs_order: bool,
+    ranges: &mut Ranges,
+) -> Vec<Variant> {
     let is_template =
         samples.iter().flat_map(Sample::texts).any(|it| TextTemplate(it.clone()).is_varied());
     let (ids, likely) = if is_template { Default::default() } else { ids(samples) };
@@ -151,31 +164,32 @@ fn variants(samples: &[Sample], seeds: &str, ranges: &mut Ranges) -> Vec<Variant
     sets.extend(unique.iter().filter(has_number).take(2).map(|it| (&it[..], true)));
     sets.extend(sets.is_empty().then_some((&[][..], false)));
     let mut templates = SortedMap::new();
-    let variants = sets.into_iter().zip(0..).map(|((set, is_narrow), number)| {
+    // `offset` says which number of its range each id begins with. `amount` is a further word, with its new value.
+    let mut rename = |(set, is_narrow): (&[usize], bool),
+                      offset: &dyn Fn(usize) -> u64,
+                      amount: Option<(&Word, u64)>| {
         let mut variant = Variant {
             samples: samples.to_vec(),
             has_ids: set.iter().all(|it| *it < likely),
             ..Variant::default()
         };
-        let mut edits = Vec::new();
+        let mut edits = Vec::from_iter(amount.map(|(word, value)| (word, value.to_string())));
         for &index in set {
             let id = &ids[index];
             let key = (index, is_narrow && id[0].is_short_number());
             let (pattern, first) =
                 templates.entry(key).or_insert_with(|| ranges.pattern(&id[0].text, key.1));
-            // Each variant is tried once beside the others, and only one is kept.
-            let first = *first + number;
+            let first = *first + offset(index);
             edits.extend(
                 id.iter().map(|it| (it, pattern.replace('#', &format!("{{pass+{first}}}")))),
             );
             variant.words.push(pattern.replace('#', &first.to_string()));
-            let Word { name, text, .. } = &id[0];
-            let name = if name.is_empty() { text } else { name };
+            let (name, text) = (id[0].label(), &id[0].text);
             // A program may treat a larger number differently without showing it.
             let word = variant.words.last().filter(|it| is_number(text) && it.len() > text.len());
             variant
                 .fields
-                .push(word.map_or(name.clone(), |it| format!("{name} ({text} becomes {it})")));
+                .push(word.map_or(name.to_owned(), |it| format!("{name} ({text} becomes {it})")));
         }
         edits.sort_by_key(|(it, _)| std::cmp::Reverse(it.range.start));
         for (Word { at, range, .. }, template) in edits {
@@ -183,8 +197,44 @@ fn variants(samples: &[Sample], seeds: &str, ranges: &mut Ranges) -> Vec<Variant
             text.replace_range(range.clone(), &template);
         }
         variant
+    };
+    // Each variant is tried once beside the others, and only one is kept.
+    let mut all: Vec<_> =
+        sets.iter().zip(0..).map(|(set, number)| rename(*set, &|_| number, None)).collect();
+    let (first, number) = (sets[0], sets.len() as u64);
+    let is_key =
+        |index: &&usize| ids[**index].iter().any(|word| word.at.1 == 1 && word.name == "key");
+    let Some(&entity) = first.0.iter().find(is_key) else { return all };
+    // Beside a key that is called `id`, other ids are attributes, such as the customer of an order.
+    let is_event_id =
+        |index: usize| index != entity && (ids[entity][0].rank() > 0 || ids[index][0].rank() == 0);
+    let has_event_id = first.0.iter().any(|index| is_event_id(*index));
+    // Without an event id, only a value can show their order.
+    let amount =
+        ids[likely..].iter().find_map(|id| Some((&id[0], id[0].text.parse::<u32>().ok()?)));
+    let amount = amount.filter(|_| !has_event_id && needs_order);
+    // Returns the samples for one entity of a pass. Each step has other event ids.
+    let mut records = |owner: u64, step: u64, amount| {
+        let share = |index| if is_event_id(index) { owner + step } else { owner };
+        rename(first, &|index| number + share(index) * (PASSES / STORY), amount)
+    };
+    let parts = if samples.len() > 1 {
+        // One entity still ends with the last sample, because a later write would hide the loss of that.
+        let mut again = records(1, 1, None);
+        again.samples.truncate(1);
+        vec![records(0, 0, None), records(1, 0, None), again]
+    } else {
+        let amount = |step| amount.map(|(word, value)| (word, u64::from(value) + step));
+        (0..STORY).map(|step| records(0, step, amount(step))).collect()
+    };
+    let story = parts.into_iter().reduce(|mut story, next| {
+        story.samples.extend(next.samples);
+        story.words.extend(next.words);
+        story
     });
-    variants.collect()
+    let entity = Some(ids[entity][0].label().to_owned());
+    all.extend(story.map(|story| Variant { entity, ..story }));
+    all
 }
 
 /// Returns the occurrences of each word that might be varied, and how many of them, from the first, look like ids.
@@ -248,6 +298,11 @@ fn words(text: &str, name: &str, at: (usize, usize)) -> Vec<Word> {
 }
 
 impl Word {
+    /// Returns its name for people.
+    fn label(&self) -> &str {
+        if self.name.is_empty() { &self.text } else { &self.name }
+    }
+
     fn is_short_number(&self) -> bool {
         self.text.len() < 8 && is_number(&self.text)
     }
@@ -365,7 +420,7 @@ mod tests {
             key: Some((*key).into()),
             ..Sample::of_value(value)
         };
-        let all = chains(&samples.iter().map(sample).collect::<Vec<_>>(), seeds);
+        let all = chains(&samples.iter().map(sample).collect::<Vec<_>>(), seeds, false);
         all.iter()
             .flat_map(|it| &it.variants[0].samples)
             .map(|it| format!("{} {}", it.key.as_ref().unwrap(), it.value))
@@ -404,6 +459,24 @@ mod tests {
                 r#"o-{pass+4000} {"orderId": "o-{pass+4000}"}"#,
             ]
         );
+    }
+
+    #[test]
+    fn a_story_keeps_its_key_and_tells_its_records_apart() {
+        let story = |value: &str, needs_order| {
+            let sample = Sample { key: Some("ACC-10482".into()), ..Sample::of_value(value) };
+            let mut variants = chains(&[sample], "", needs_order).remove(0).variants;
+            let story = variants.pop().filter(|variant| variant.entity.is_some());
+            Vec::from_iter(
+                story.into_iter().flat_map(|story| story.samples).map(|sample| sample.value),
+            )
+        };
+        let payments = [20_005, 20_671, 21_337]
+            .map(|first| format!("id=PAY-{{pass+{first}}} account=ACC-{{pass+20005}} amount=25"));
+        assert_eq!(story("id=PAY-77120 account=ACC-10482 amount=25", false), payments);
+        let prices = [25, 26, 27].map(|price| format!("id=ACC-{{pass+20003}} price={price}"));
+        assert_eq!(story("id=ACC-10482 price=25", true), prices);
+        assert_eq!(story("id=ACC-10482 price=25", false), [&*prices[0]; 3]);
     }
 
     #[test]
