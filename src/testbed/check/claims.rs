@@ -9,7 +9,7 @@ use retrial_history::{Deviation, Question, Setup};
 use retrial_hunt::{Anomaly, Find};
 use retrial_model::Model;
 use retrial_plan::{
-    Cause, Expectation, ExpectedVerdict, Guarantee, Level, Plan, StateExpectation, Subject,
+    Expectation, ExpectedVerdict, Guarantee, Level, Plan, StateExpectation, Subject,
 };
 use retrial_report::advice;
 
@@ -236,11 +236,6 @@ impl<'t> Judge<'t> {
                 && [Symptom::Stall, Symptom::Hang].iter().all(|it| !self.found(*it, of).is_empty()))
     }
 
-    fn is_in_crash_loop(&self, of: &str) -> bool {
-        let mut stalls = self.found(Symptom::Stall, of).into_iter();
-        self.is_stalled(of) && stalls.any(|stall| stall.cause == Cause::ProgramFailed)
-    }
-
     /// Returns the result of each claim in one round. Only the last can have stopped the programs, because each other one has
     /// ended quiescent. `tolerated` takes the place of a stall or a duplicate in it.
     pub fn round(
@@ -266,8 +261,6 @@ impl<'t> Judge<'t> {
                     blocked.is_none()
                         && (plan.run.paced || plan.steps.iter().all(|it| it.is_narration()))
                 }
-                // A crash loop also stops the work that a program has stored for later, as in an outbox.
-                Loss if blocked.is_some() && is_last && self.is_in_crash_loop(of) => false,
                 // Any group may be a hop of a caller's requests, which then wait behind the record.
                 Loss => {
                     blocked.is_none()
