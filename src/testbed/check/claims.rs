@@ -9,7 +9,7 @@ use retrial_history::{Deviation, Question, Setup};
 use retrial_hunt::{Anomaly, Find};
 use retrial_model::Model;
 use retrial_plan::{
-    Expectation, ExpectedVerdict, Guarantee, Level, Plan, StateExpectation, Subject,
+    Cause, Expectation, ExpectedVerdict, Guarantee, Level, Plan, StateExpectation, Subject,
 };
 use retrial_report::advice;
 
@@ -73,6 +73,9 @@ impl Judgement {
     }
 }
 
+/// A crash loop also stops the work that a program has stored for later, so the history cannot tell that from a loss.
+const CRASH_LOOP: &str = "committed records lack an output while the program is in a crash loop at a bad record. They are lost, \
+    unless it has stored them for later, as in an outbox. Let it get past that record, or leave out this fault with --skip";
 const STATE_REMEDY: &str = "Compare the state with the duplicates and losses of the same trial.";
 
 /// True if the check injects faults into this group or producer: any real program, or without those any simulated client.
@@ -236,6 +239,11 @@ impl<'t> Judge<'t> {
                 && [Symptom::Stall, Symptom::Hang].iter().all(|it| !self.found(*it, of).is_empty()))
     }
 
+    fn is_in_crash_loop(&self, of: &str) -> bool {
+        let mut stalls = self.found(Symptom::Stall, of).into_iter();
+        self.is_stalled(of) && stalls.any(|stall| stall.cause == Cause::ProgramFailed)
+    }
+
     /// Returns the result of each claim in one round. Only the last can have stopped the programs, because each other one has
     /// ended quiescent. `tolerated` takes the place of a stall or a duplicate in it.
     pub fn round(
@@ -294,6 +302,14 @@ impl<'t> Judge<'t> {
                 _ if !applies => Judgement::Skipped,
                 (TrialEnd::SetupFailed { client, what, .. }, _) if is_last && claim.is_required => {
                     Judgement::Unknown(format!("{client}: {what}"))
+                }
+                (_, Judgement::Violated(_))
+                    if symptom == Loss
+                        && is_last
+                        && blocked.is_some()
+                        && self.is_in_crash_loop(of) =>
+                {
+                    Judgement::Unknown(CRASH_LOOP.to_owned())
                 }
                 (_, Judgement::Holds | Judgement::Vacuous(_))
                     if questions.iter().any(|question| claim.depends_on(question)) =>
