@@ -108,8 +108,11 @@ impl SerialRun {
             match event.kind.program() {
                 Some(ProgramEvent::Input(input)) if is_own(&event.node) => {
                     match (&input.source, group) {
-                        (Source::Record(delivery), Some(group))
-                            if group.topics.contains(&delivery.partition.topic.0)
+                        (Source::Record(delivery), Some(_))
+                            if history
+                                .setup
+                                .group_reading(name, &delivery.partition.topic.0)
+                                .is_some()
                                 && delivery
                                     .record
                                     .as_ref()

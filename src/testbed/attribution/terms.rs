@@ -331,7 +331,8 @@ impl Terms {
             self.covered.iter().for_each(|index| effects[*index].is_covered = true);
             effects.extend(self.effects.clone());
         };
-        if let Some(group) = setup.groups.get_mut(name) {
+        for name in Vec::from_iter(setup.with_additional(name).map(Arc::<str>::from)) {
+            let Some(group) = setup.groups.get_mut(&name) else { continue };
             add_effects(&mut group.effects);
             group.shows_work = self.setup.problem.is_none();
             if self.required().any(|destination| destination.is_topic) {
@@ -339,7 +340,8 @@ impl Terms {
             } else if group.effect == EffectKind::None {
                 group.effect = EffectKind::Append;
             }
-        } else if let Some(hops) = setup.callers.get_mut(name) {
+        }
+        if let Some(hops) = setup.callers.get_mut(name) {
             add_effects(hops);
         }
     }

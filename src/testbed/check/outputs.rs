@@ -39,7 +39,7 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
     let mut all = Remarks::new();
     for event in &trial.history.events {
         if let Some(ProgramEvent::Diverted { to, .. }) = event.kind.program() {
-            let of = actor(&event.node);
+            let of = actor(retrial_model::machine_of(&event.node));
             let permitted = plan.contract.get(&of).and_then(|it| longest_match(&it.permit, to));
             let why =
                 permitted.map_or("the contract does not list it", |(_, it)| &it.reason).to_owned();

@@ -117,9 +117,14 @@ pub(crate) fn select(aim: Aim, points: &[Point], plan: &Plan) -> Vec<Point> {
     let mut all: Vec<&Point> = points.iter().filter(|it| it.fits(aim)).collect();
     // Of several equivalent points, the first write has most at stake.
     all.sort_by_key(|it| (it.kind.name == Polled, !it.is_write && it.peer.is_some()));
+    let is_additional = |ActKind { actor, what, .. }: &ActKind| {
+        let groups = plan.groups.get(actor).into_iter();
+        groups.flat_map(|group| group.additional_groups.values()).any(|topics| topics[0] == **what)
+    };
     let mut seen = SortedSet::new();
     all.retain(|&Point { kind, peer, .. }| match aim {
         Aim::Topic => seen.insert((&*kind.what, &None)),
+        Aim::Fetch if is_additional(kind) => true,
         Aim::Fetch | Aim::Work => seen.insert((&kind.actor, &None)),
         Aim::Route if peer.as_ref().is_some_and(|it| plan.is_simulated_service(it)) => true,
         Aim::Route | Aim::Peer => seen.insert((&kind.actor, peer)),

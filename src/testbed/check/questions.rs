@@ -41,7 +41,7 @@ impl Questions {
         for (name, contract) in &setup.contracts {
             contract.untested.iter().for_each(|question| questions.add(question, None, true));
             let topics =
-                plan.groups.get(&**name).map(|group| plan.topics_of(group)).unwrap_or_default();
+                plan.groups.get(&**name).map(|group| plan.inputs_of(group)).unwrap_or_default();
             let unsampled = topics.into_iter().map(|topic| topic.to_string()).filter(|topic| {
                 !fed.contains(&topic)
                     && contract.contract.waiver(&Untested::Input(topic).to_string()).is_none()

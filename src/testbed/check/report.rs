@@ -50,6 +50,10 @@ pub fn describe(plan: &Plan) -> String {
             "The group {name} reads {topics} with {}.{work}\n",
             count(group.members.len(), "member")
         );
+        for (additional, topics) in &group.additional_groups {
+            let topics = topics.join(" and ");
+            text += &format!("Its claims cover the group {additional}, which reads {topics}.\n");
+        }
     }
     for name in plan.producers.keys().filter(|name| is_under_test(plan, name)) {
         text += &format!(

@@ -48,6 +48,13 @@ impl<'a> Checker<'a> {
 
     /// Like [`Self::check`]. With a name, a guarantee on effects is checked for that output alone.
     pub fn check_output(&self, guarantee: Guarantee, of: &str, output: Option<&str>) -> Verdict {
+        let is_shared = guarantee.depends_on_processing() || guarantee == Guarantee::LagDrains;
+        let additional = self.model.history.setup.with_additional(of).skip(1).filter(|_| is_shared);
+        let verdicts = additional.map(|group| self.check_alone(guarantee, group, output));
+        verdicts.fold(self.check_alone(guarantee, of, output), Verdict::and)
+    }
+
+    fn check_alone(&self, guarantee: Guarantee, of: &str, output: Option<&str>) -> Verdict {
         let Checker { model, invariants } = self;
         let mut described = match retrial_guarantees::check(model, guarantee, of, output) {
             Some(check) => Described {

@@ -58,6 +58,36 @@ pub(crate) const HIDDEN_IN_CLIENT: &str =
     "records that the client library drops before sending them cannot be observed";
 
 impl Verdict {
+    /// Returns the verdict on two sets of records together, which is the worse one. A set with nothing to check has no say.
+    pub(crate) fn and(mut self, other: Verdict) -> Verdict {
+        let rank = |verdict: &Verdict| match verdict {
+            Verdict::Unknown { is_open: false, .. } => 0,
+            Verdict::Holds { .. } => 1,
+            Verdict::Unknown { is_asked: true, .. } => 2,
+            Verdict::Unknown { .. } => 3,
+            Verdict::Violated { .. } => 4,
+        };
+        if rank(&other) > rank(&self) {
+            return other;
+        }
+        match (&mut self, other) {
+            (Verdict::Violated { violations }, Verdict::Violated { violations: more }) => {
+                violations.extend(more)
+            }
+            (
+                Verdict::Holds { examined, excluded, .. },
+                Verdict::Holds { examined: more, excluded: others, .. },
+            ) => {
+                *examined += more;
+                for (exemption, count) in others {
+                    *excluded.entry(exemption).or_default() += count;
+                }
+            }
+            _ => {}
+        }
+        self
+    }
+
     /// Returns `holds: 12 records checked under 1 broker crash`, `violated: orders-0@2..4 (retry-duplicate)` or
     /// `unknown: ...`.
     pub(crate) fn describe(&self) -> String {

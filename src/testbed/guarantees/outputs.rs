@@ -41,8 +41,9 @@ pub(crate) fn check<'a>(
     let check = kinds.iter().map(|how| checked(*how)).reduce(Check::and)?;
     // A question is all that stands between this verdict and "holds", so that its answer settles it.
     let mut questions = model.questions.iter().filter(|_| check.status() == Status::Holds);
+    let owner = model.history.setup.main_group(of);
     let question =
-        questions.find(|it| *it.of == *of && kinds.iter().any(|how| it.concerns(*how, output)));
+        questions.find(|it| *it.of == *owner && kinds.iter().any(|how| it.concerns(*how, output)));
     let question = question.map(|it| Unknown::Asked(it));
     Some(check.or_unknown(question))
 }

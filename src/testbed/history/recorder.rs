@@ -133,8 +133,15 @@ impl Recorder {
         self.add(at, node, cause, kind.into())
     }
 
-    fn add(&self, at: u64, node: &NodeName, cause: Option<EventId>, kind: EventKind) -> EventId {
+    fn add(
+        &self,
+        at: u64,
+        node: &NodeName,
+        cause: Option<EventId>,
+        mut kind: EventKind,
+    ) -> EventId {
         let mut inner = self.inner.lock();
+        inner.history.setup.name_members(&mut kind);
         let id =
             EventId(u32::try_from(inner.history.events.len()).expect("fewer than 2^32 events"));
         let previous = inner.replace_last(node, id);

@@ -3,8 +3,11 @@
 use std::{sync::Arc, time::Duration};
 
 use indexmap::IndexMap;
+use retrial_events::GroupChange;
 use retrial_plan::EffectKind;
 use retrial_types::Offset;
+
+use crate::event::EventKind;
 
 /// Everything that checkers know about a trial besides its events.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -13,6 +16,8 @@ pub struct Setup {
     pub topics: IndexMap<Arc<str>, TopicSetup>,
     pub producers: IndexMap<Arc<str>, ProducerSetup>,
     pub groups: IndexMap<Arc<str>, GroupSetup>,
+    /// The groups that a plan lists under `additional-groups`, each with the group that lists it.
+    pub main_groups: IndexMap<Arc<str>, Arc<str>>,
     /// True if the network has a constant packet loss rate.
     pub loses_packets: bool,
     /// True if the brokers are Apache Kafka's. The history then contains only what they write and send, not their
@@ -45,6 +50,55 @@ pub struct Setup {
 }
 
 impl Setup {
+    /// Returns the group whose contract an additional group shares, and any other name unchanged.
+    pub fn main_group<'s>(&'s self, name: &'s str) -> &'s str {
+        self.main_groups.get(name).map_or(name, |main| main)
+    }
+
+    /// Returns a group, followed by its additional groups.
+    pub fn with_additional<'s>(&'s self, group: &'s str) -> impl Iterator<Item = &'s str> + Clone {
+        let additional = self.main_groups.iter().filter(move |(_, main)| ***main == *group);
+        std::iter::once(group).chain(additional.map(|(name, _)| &**name))
+    }
+
+    /// Renames the clients in a coordinator's event about an additional group from `MACHINE`, which is all that a coordinator
+    /// knows, to `MACHINE+GROUP`.
+    pub(crate) fn name_members(&self, kind: &mut EventKind) {
+        use GroupChange::*;
+        let EventKind::Group { group, change } = kind else { return };
+        let Some(main) = self.main_groups.get(group) else { return };
+        let rename = |client: &mut Arc<str>| {
+            if let Some(index) =
+                self.groups[main].members.iter().position(|member| member == client)
+            {
+                *client = Arc::clone(&self.groups[&*group].members[index]);
+            }
+        };
+        if let Reconciling { revoking, .. } = change {
+            revoking.iter_mut().for_each(|(_, client)| rename(client));
+        }
+        match change {
+            MemberJoined { client, .. }
+            | MemberLeft { client, .. }
+            | OffsetsCommitted { client, .. }
+            | OffsetsPending { client, .. }
+            | CommitRejected { client, .. } => rename(client),
+            Loaded { members, .. } | GenerationFormed { members, .. } => {
+                members.iter_mut().for_each(rename)
+            }
+            Generation { members, owners, .. } | Reconciling { members, owners, .. } => {
+                owners.iter_mut().map(|(_, client)| client).chain(members).for_each(rename);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the one of a group and its additional groups that has this topic.
+    pub fn group_reading<'s>(&'s self, group: &'s str, topic: &Arc<str>) -> Option<&'s str> {
+        self.with_additional(group)
+            .find(|name| self.groups.get(*name).is_some_and(|group| group.topics.contains(topic)))
+    }
+
     /// Returns the effects of a group, or the hops of a caller or an input.
     pub fn effects_of(&self, of: &str) -> &[EffectSetup] {
         self.groups
@@ -58,7 +112,8 @@ impl Setup {
     pub fn judged_outputs(&self, of: &str) -> Vec<&str> {
         let effects = self.effects_of(of).iter();
         let effects = effects.filter(|it| !it.is_via && !it.is_alternative && !it.is_covered);
-        let outputs = self.contracts.get(of).into_iter().flat_map(|it| &it.outputs);
+        let outputs =
+            self.contracts.get(self.main_group(of)).into_iter().flat_map(|it| &it.outputs);
         let outputs = outputs.filter(|it| matches!(it.standing, crate::Standing::Judged { .. }));
         let names = effects.map(|it| &*it.name).chain(outputs.map(|it| &*it.name));
         names.collect::<indexmap::IndexSet<_>>().into_iter().collect()

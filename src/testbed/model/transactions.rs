@@ -138,7 +138,7 @@ impl<'a> Transactions<'a> {
             match &event.kind {
                 EventKind::Transaction { .. } => transactions.coordinated.push(event),
                 EventKind::Group { change: GroupChange::OffsetsPending { client, .. }, .. } => {
-                    transactions.pending.entry(client).or_default().push(event.id);
+                    transactions.pending.entry(machine_of(client)).or_default().push(event.id);
                 }
                 EventKind::Log { partition, .. } => {
                     let Some(append) = Append::of(event) else { continue };

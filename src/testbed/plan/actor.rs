@@ -300,6 +300,11 @@ pub struct GroupPlan {
     /// The topics that the group subscribes to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
+    /// The other consumer groups in the program's process, each with its input topics: { welcome = ["signups"] }. Nothing
+    /// shows which consumer of a process has written an output. So they all share this group's effects and contract, and
+    /// `lag-drains` and its guarantees on processing and effects cover their records too. A topic is listed only once.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub additional_groups: IndexMap<String, Vec<String>>,
     /// A regular expression to subscribe to instead of `topics`: "orders-.*". The group consumes every topic whose full
     /// name matches, including topics that a step creates. Classic members discover new topics every
     /// metadata.max.age.ms, and kafkajs only at startup. With group.protocol = "consumer", the coordinator evaluates

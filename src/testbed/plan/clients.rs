@@ -37,6 +37,12 @@ impl Plan {
         all.into_iter().filter(|topic| pattern.matches(topic)).cloned().collect()
     }
 
+    /// Returns those topics, and the topics of its additional groups.
+    pub fn inputs_of(&self, group: &GroupPlan) -> Vec<String> {
+        let additional = group.additional_groups.values().flatten().cloned();
+        self.topics_of(group).into_iter().chain(additional).collect()
+    }
+
     /// True if any producer in the plan has a `transactional.id`.
     pub fn has_transactions(&self) -> bool {
         let of_groups =
@@ -66,6 +72,13 @@ impl Plan {
 }
 
 impl GroupPlan {
+    /// Returns the client that reads a topic on a member's machine: the member, or `MEMBER+GROUP` in an additional group.
+    pub fn consumer_of(&self, member: &str, topic: &str) -> String {
+        let mut additional = self.additional_groups.iter();
+        let group = additional.find(|(_, topics)| topics.iter().any(|own| own == topic));
+        group.map_or(member.to_owned(), |(group, _)| format!("{member}+{group}"))
+    }
+
     /// Returns a member's settings: the group's, with `{i}` expanded to the member's number, overridden by its own.
     pub fn settings_of(&self, member: &str) -> ConfigMap {
         let mut settings = self.rendered(&self.config, member);

@@ -387,7 +387,7 @@ impl Watcher for ProgramObservers {
             ProgramEvent::Processed { partition, offset, .. }
             | ProgramEvent::Forwarded { of: Delivery { partition, offset, .. }, .. },
         ) = event.kind.program()
-            && let Some(watch) = self.of(&event.node)
+            && let Some(watch) = event.node.split('+').next().and_then(|machine| self.of(machine))
             && !watch.has_totals()
         {
             watch.streams().wire.on_processed(partition, *offset);

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use retrial_history::{ClientEvent, Event, EventKind, GroupChange, NodeName, ProgramEvent};
-use retrial_model::machine_of;
+use retrial_model::{extra_name, machine_of};
 use retrial_plan::{EventName, Plan, ServiceCall};
 use retrial_types::{SortedMap, TopicPartition};
 
@@ -82,7 +82,14 @@ impl Acts {
             plan.group_of(&machine).map_or(machine.to_string(), |(name, _)| name.to_string());
         let request = match name {
             Sent => Some((Appended, what.clone())),
-            Committing => commit_key(&actor, kind).map(|key| (OffsetsAccepted, key)),
+            Committing => {
+                let additional = extra_name(node).filter(|name| {
+                    plan.groups
+                        .get(&actor)
+                        .is_some_and(|group| group.additional_groups.contains_key(*name))
+                });
+                commit_key(additional.unwrap_or(&actor), kind).map(|key| (OffsetsAccepted, key))
+            }
             TransactionEnding => Some((TransactionDecided, none)),
             _ => None,
         };

@@ -275,6 +275,9 @@ impl Written {
         }
         for (name, further) in &known.extra_groups {
             let group = setup.groups.entry(Arc::clone(name)).or_insert_with(|| further.setup());
+            if further.members.iter().all(|member| group.members.contains(member)) {
+                continue;
+            }
             group.members.extend(further.members.iter().cloned());
             // These members have no declared effects.
             group.shows_work = false;

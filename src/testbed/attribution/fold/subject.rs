@@ -121,17 +121,19 @@ impl Subject {
         }
     }
 
-    /// Emits an event about a record on the machine that has received it; nothing for other inputs.
+    /// Emits an event about a record on the consumer that has received it; nothing for other inputs.
     pub(super) fn emit_about(
         &mut self,
         credit: Credit,
         cause: EventId,
         event: impl FnOnce(Delivery) -> ProgramEvent,
     ) {
-        if let Some(receipt) =
-            credit.receipt.map(|it| &self.ledger.inputs[credit.work].receipts[it])
+        let input = &self.ledger.inputs[credit.work];
+        if let Some((receipt, topic)) =
+            credit.receipt.map(|index| &input.receipts[index]).zip(input.topic())
         {
-            self.emit(Some(receipt.machine.clone()), Some(cause), event(receipt.delivery.clone()));
+            let consumer = self.plan.groups[&*self.name].consumer_of(&receipt.machine, topic);
+            self.emit(Some(consumer.into()), Some(cause), event(receipt.delivery.clone()));
         }
     }
 

@@ -35,7 +35,7 @@ impl Attribution {
         };
         for (name, group) in plan.groups.iter().filter(|(_, it)| it.is_program()) {
             let topics: BTreeSet<Arc<str>> =
-                plan.topics_of(group).into_iter().map(Into::into).collect();
+                plan.inputs_of(group).into_iter().map(Into::into).collect();
             let mut subject = subject(name, Role::Group(topics.clone()));
             subject.machines = group.members.iter().map(|it| it.as_str().into()).collect();
             subject.reads = &topics | &subject.terms.reads;

@@ -166,7 +166,7 @@ impl<'a> Model<'a> {
             transaction.begun..transaction.commit_requested.unwrap_or(transaction.last_event);
         self.group_changes(group, during).any(|(event, change)| {
             matches!(change, GroupChange::OffsetsPending { client, producer_id, .. }
-                if **client == *machine_of(transaction.node) && self.transactions.are_offsets_aborted(*producer_id, event.id))
+                if machine_of(client) == machine_of(transaction.node) && self.transactions.are_offsets_aborted(*producer_id, event.id))
         })
     }
 }

@@ -68,7 +68,7 @@ impl<'a> Model<'a> {
     pub fn cut_off(&self, of: &str) -> Option<&'a Event> {
         self.cut_offs.iter().copied().rfind(|event| {
             matches!(event.kind.trial(), Some(TrialEvent::CutOff { client, .. })
-                if **client == *of || self.group_of(client) == Some(of))
+                if self.stands_for(client, of))
         })
     }
 

@@ -65,6 +65,12 @@ impl<'a> Model<'a> {
         self.group_of.get(node).map(|group| &***group)
     }
 
+    /// True if the client has this name, or is a member of this group or of its main group.
+    pub(crate) fn stands_for(&self, client: &str, of: &str) -> bool {
+        let groups = [of, self.history.setup.main_group(of)];
+        client == of || self.group_of(client).is_some_and(|own| groups.contains(&own))
+    }
+
     /// True if the client shares its process with a member of the group, or is one.
     pub fn works_for(&self, client: &str, group: &str) -> bool {
         let mut members =

@@ -25,7 +25,7 @@ impl<'a> Model<'a> {
     pub fn uncertainty(&self, of: &str, wanted: Uncertainty) -> Option<&'a Event> {
         self.uncertainties.iter().copied().find(|event| {
             matches!(event.kind.program(), Some(ProgramEvent::Uncertain { about, .. }) if *about == wanted)
-                && (*event.node == *of || self.group_of(&event.node) == Some(of))
+                && self.stands_for(&event.node, of)
         })
     }
 
@@ -90,7 +90,7 @@ impl<'a> Model<'a> {
 
     /// Returns the contract of a group or a caller that has serial runs.
     pub fn contract(&self, of: &str) -> Option<&'a ContractSetup> {
-        self.history.setup.contracts.get(of).map(|it| &**it)
+        self.history.setup.contracts.get(self.history.setup.main_group(of)).map(|it| &**it)
     }
 
     /// Returns where the committed copies of an output record are in the final logs.
@@ -132,6 +132,7 @@ impl<'a> Model<'a> {
     /// True if the group has moved past an offset and will not come back to it: it has committed a later one or, if it never
     /// commits, has had an effect for one.
     pub fn has_passed(&self, group: &str, partition: &TopicPartition, offset: Offset) -> bool {
+        let group = self.history.setup.group_reading(group, &partition.topic.0).unwrap_or(group);
         if self.commits.keys().any(|(it, _)| *it == group) {
             return self.last_commit(group, partition) > Some(offset);
         }

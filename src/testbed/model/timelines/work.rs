@@ -47,11 +47,12 @@ pub struct GroupWork {
     pub undone: BTreeSet<Delivery>,
     /// The topics whose records need effects; empty if the scenario declares none.
     topics: Vec<Arc<str>>,
+    /// Its name, and those of its additional groups.
+    names: Vec<Arc<str>>,
 }
 
 /// The group of a program, while one of its events is applied.
 struct Member<'m> {
-    group: &'m str,
     work: &'m mut GroupWork,
     consumption: &'m Consumption,
 }
@@ -61,7 +62,11 @@ impl<'m> Member<'m> {
     where
         'm: 'r,
     {
-        self.consumption.original_delivery(self.group, of)
+        self.work.names.iter().fold(of, |of, group| self.consumption.original_delivery(group, of))
+    }
+
+    fn is_processed(&self, original: &Delivery) -> bool {
+        self.work.names.iter().any(|group| self.consumption.is_processed(group, original))
     }
 }
 
@@ -116,9 +121,12 @@ impl Work {
     pub(super) fn new(setup: &Setup) -> Self {
         let producers = setup.programs.iter().map(|name| (name.clone(), Program::default()));
         let mut work = Work { programs: producers.collect(), ..Work::default() };
-        for (name, group) in setup.groups.iter().filter(|(_, group)| group.program) {
-            let topics = if group.shows_work { group.topics.clone() } else { Vec::new() };
-            work.groups.insert(name.clone(), GroupWork { topics, ..GroupWork::default() });
+        let mains = setup.groups.iter().filter(|(name, _)| !setup.main_groups.contains_key(*name));
+        for (name, group) in mains.filter(|(_, group)| group.program) {
+            let names: Vec<Arc<str>> = setup.with_additional(name).map(Into::into).collect();
+            let topics = names.iter().flat_map(|name| setup.groups[name].topics.clone());
+            let topics = topics.filter(|_| group.shows_work).collect();
+            work.groups.insert(name.clone(), GroupWork { topics, names, ..GroupWork::default() });
             for member in &group.members {
                 let program = Program { group: Some(name.clone()), ..Program::default() };
                 work.programs.insert(member.clone(), program);
@@ -179,7 +187,7 @@ impl Work {
             EventKind::Program(act) => {
                 let group = program.group.clone();
                 let member = group.as_deref().and_then(|group| {
-                    Some(Member { group, work: self.groups.get_mut(group)?, consumption })
+                    Some(Member { work: self.groups.get_mut(group)?, consumption })
                 });
                 program.apply(act, member, now)
             }
@@ -275,7 +283,7 @@ impl Program {
             *furthest = next.max(*furthest);
             if needs_effects {
                 self.process.unfinished.entry(record.clone()).or_insert(now);
-                if !member.consumption.is_processed(member.group, original) {
+                if !member.is_processed(original) {
                     member.work.undone.insert(original.clone());
                 }
             }

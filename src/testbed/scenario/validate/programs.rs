@@ -11,7 +11,7 @@ use crate::problem::{Findings, Place};
 /// The keys that apply to a real program. All others configure a simulated client.
 pub(crate) const OF_PRODUCERS: [&str; 7] =
     ["program", "env", "grace-period", "unique", "topic", "start", "app"];
-pub(crate) const OF_GROUPS: [&str; 11] = [
+pub(crate) const OF_GROUPS: [&str; 12] = [
     "program",
     "env",
     "grace-period",
@@ -19,6 +19,7 @@ pub(crate) const OF_GROUPS: [&str; 11] = [
     "effect",
     "hostname",
     "topics",
+    "additional-groups",
     "members",
     "spare-members",
     "start",
@@ -53,13 +54,14 @@ pub(super) fn group(
         without_effect("env", at, found);
         without_effect("unique", at, found);
         without_effect("grace-period", at, found);
-        for key in ["effect", "hostname"] {
+        for key in ["effect", "hostname", "additional-groups"] {
             without_effect(key, at, found);
         }
         return false;
     };
     command(program, at, found);
     only(&OF_GROUPS, at, found);
+    additional_groups(plan, whole, references, at.inner("additional-groups"), found);
     let is_label = |it: &str| {
         (1..64).contains(&it.len()) && it.chars().all(|it| it.is_ascii_alphanumeric() || it == '-')
     };
@@ -81,6 +83,38 @@ pub(super) fn group(
             .help("remove `alternative` from the effect that a record usually has");
     }
     true
+}
+
+/// Checks that each group has one program, and each topic of that program one group, which answers for its records.
+fn additional_groups(
+    plan: &GroupPlan,
+    whole: &Plan,
+    references: References<'_>,
+    at: Cursor<'_>,
+    found: &mut Findings,
+) {
+    let mut listed: Vec<_> = plan.topics.iter().collect();
+    for (name, topics) in &plan.additional_groups {
+        let owners =
+            whole.groups.values().filter(|group| group.additional_groups.contains_key(name));
+        let is_client = whole.groups.contains_key(name)
+            || whole.readers.contains_key(name)
+            || whole.callers.contains_key(name)
+            || whole.inputs.contains_key(name);
+        if is_client || owners.count() > 1 {
+            found.add(at.value(name), format!("the name `{name}` is already in use"));
+        } else if topics.is_empty() {
+            found.add(at.value(name), format!("the group `{name}` has no topic"));
+        }
+        for (index, topic) in topics.iter().enumerate() {
+            references.check(topic, at.item(name, index), &[Subject::Topic], found);
+            if listed.contains(&topic) {
+                let help = "list it once: its records owe the outputs of all groups that read it";
+                found.add(at.item(name, index), format!("`{topic}` is listed twice")).help(help);
+            }
+            listed.push(topic);
+        }
+    }
 }
 
 pub(super) fn effect(

@@ -54,15 +54,13 @@ impl Attributor {
 
     /// Adds what can be derived only from the finished history.
     pub fn finish(&self, history: &mut History) {
-        let groups = history
-            .setup
-            .groups
-            .iter()
-            .filter(|(name, _)| history.setup.contracts.contains_key(*name));
-        let derived = if !history.setup.contracts.is_empty() {
+        let setup = &history.setup;
+        let groups = setup.groups.keys().map(|name| (name, setup.main_group(name)));
+        let groups = groups.filter(|(_, main)| setup.contracts.contains_key(*main));
+        let derived = if !setup.contracts.is_empty() {
             let model = &Model::of(history);
-            let required = groups.flat_map(|(name, _)| {
-                retrial_guarantees::required_records(model, name).map(|it| (&**name, it))
+            let required = groups.flat_map(|(name, main)| {
+                retrial_guarantees::required_records(model, name).map(move |record| (main, record))
             });
             self.attribution.lock().finish(&Logs { model, required: required.collect() })
         } else {

@@ -294,13 +294,13 @@ fn failure(trial: &Trial, group: &str) -> Option<Terms> {
             ))
         });
     }
-    let seen: BTreeSet<_> = model
-        .consumption
-        .seen_by(group)
+    let groups = trial.history.setup.with_additional(group);
+    let received = || groups.clone().flat_map(|group| model.consumption.seen_by(group));
+    let seen: BTreeSet<_> = received()
         .filter_map(|it| it.entry.record.as_ref())
         .map(|it| (&*it.producer, it.number))
         .collect();
-    let first = model.consumption.seen_by(group).filter_map(|it| it.entry.delivered.first()).min();
+    let first = received().filter_map(|it| it.entry.delivered.first()).min();
     let mut events = first.into_iter().flat_map(|first| model.events_of_members(group, *first..));
     let error = events.find_map(|it| match it.kind.client()? {
         ClientEvent::Error { name, message } if **name == *PROGRAM_FAILED => Some(failed(format!(
@@ -308,7 +308,7 @@ fn failure(trial: &Trial, group: &str) -> Option<Terms> {
         ))),
         _ => None,
     });
-    let topics = trial.plan.topics_of(&trial.plan.groups[group]);
+    let topics = trial.plan.inputs_of(&trial.plan.groups[group]);
     let mut producers = trial
         .plan
         .producers

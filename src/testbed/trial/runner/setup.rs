@@ -33,8 +33,9 @@ pub(super) fn setup(plan: &Plan) -> Setup {
     let callers = callers.map(|(name, it)| (name.as_str().into(), of_hops(&it.via, &it.effect)));
     let inputs = plan.inputs.iter();
     let inputs = inputs.map(|(name, it)| (name.as_str().into(), of_hops(&it.via, &it.effect)));
-    Setup {
+    let mut setup = Setup {
         topics: topics.collect(),
+        main_groups: IndexMap::new(),
         producers: producers.chain(plan.groups.values().flat_map(of_members)).collect(),
         groups: groups.chain(readers).collect(),
         loses_packets: plan.network.loss > 0.0,
@@ -59,7 +60,21 @@ pub(super) fn setup(plan: &Plan) -> Setup {
             .collect(),
         voters: plan.cluster.controllers.names().map(Into::into).collect(),
         min_insync_replicas: replicas(&defaults),
+    };
+    for (main, group) in &plan.groups {
+        for (name, topics) in &group.additional_groups {
+            let members = group.members.iter().map(|member| group.consumer_of(member, &topics[0]));
+            let additional = GroupSetup {
+                topics: topics.iter().map(|topic| topic.as_str().into()).collect(),
+                members: members.map(Into::into).collect(),
+                deleted_by: Vec::new(),
+                ..setup.groups[main.as_str()].clone()
+            };
+            setup.groups.insert(name.as_str().into(), additional);
+            setup.main_groups.insert(name.as_str().into(), main.as_str().into());
+        }
     }
+    setup
 }
 
 fn printed_inputs(plan: &Plan) -> IndexMap<Arc<str>, Vec<Arc<str>>> {

@@ -218,10 +218,12 @@ impl Progress {
     /// Returns the work that a group has pending once it has started.
     fn group_pending(&self, account: &Account, name: &str, machines: &Machines) -> Option<String> {
         let log = self.log(account, name, machines);
-        account.group_pending(name, &self.plan, machines, log).or_else(|| {
-            let mut members = self.plan.groups[name].members.iter();
-            members.find_map(|member| self.pending_work(account, member, machines))
-        })
+        let group = &self.plan.groups[name];
+        let mut members = group.members.iter();
+        account
+            .group_pending(name, &self.plan, machines, log)
+            .or_else(|| members.find_map(|member| self.pending_work(account, member, machines)))
+            .or_else(|| account.unassigned(group, &self.plan, machines))
     }
 
     /// Describes the first group that has not settled.
@@ -250,7 +252,11 @@ impl Progress {
                 "{member} is not in {name}'s generation {}",
                 account.generation(name)?
             )),
-            None => account.is_rebalancing(name).then(|| format!("{name} is {state}")),
+            None if account.is_rebalancing(name) => Some(format!("{name} is {state}")),
+            None => members.iter().filter(|member| machines.is_up(member)).find_map(|member| {
+                let left = account.left_additional(&self.plan.groups[name], member)?;
+                Some(format!("{member} is not in {left}"))
+            }),
         }
     }
 

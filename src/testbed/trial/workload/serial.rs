@@ -64,12 +64,20 @@ impl Pacer {
         let (turn, (_, number)) = rest.find(|(_, it)| it.0 == producer)?;
         self.wait(clock, self.schedule.longest(), |_, _| *self.done.lock() == turn).await;
         if turn == 0 {
-            let members = || {
-                self.plan.groups.values().filter(|it| it.is_program()).flat_map(|it| &it.members)
-            };
+            let mut consumers = Vec::new();
+            for group in self.plan.groups.values().filter(|group| group.is_program()) {
+                for topic in self.plan.inputs_of(group) {
+                    consumers.extend(
+                        group.members.iter().map(|member| group.consumer_of(member, &topic)),
+                    );
+                }
+            }
             self.wait(clock, STARTS_WITHIN, |timelines, _| {
-                members().all(|it| {
-                    timelines.consumers.get(&**it).is_some_and(|it| !it.positions.is_empty())
+                consumers.iter().all(|name| {
+                    timelines
+                        .consumers
+                        .get(&**name)
+                        .is_some_and(|consumer| !consumer.positions.is_empty())
                 })
             })
             .await;
@@ -81,8 +89,11 @@ impl Pacer {
     /// Waits until the programs are done with the record that was sent to this topic at this time.
     pub(super) async fn end_turn(&self, topic: &String, sent: Instant, clock: &dyn Clock) {
         let Schedule { silence, .. } = &self.schedule;
-        let is_read =
-            self.plan.groups.values().any(|it| it.is_program() && it.topics.contains(topic));
+        let is_read = self
+            .plan
+            .groups
+            .values()
+            .any(|group| group.is_program() && self.plan.inputs_of(group).contains(topic));
         if is_read && !silence.is_zero() {
             self.wait(clock, ARRIVES_WITHIN, |it, _| it.work.last_input >= sent).await;
             let is_silent =

@@ -6,7 +6,7 @@ use retrial_env::Instant;
 use retrial_history::{Event, EventId, NodeName, Setup};
 use retrial_machines::Machines;
 use retrial_model::{END, Timelines, machine_of};
-use retrial_plan::{ClientLibrary, Plan};
+use retrial_plan::{ClientLibrary, GroupPlan, Plan};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use crate::workload::{healing::unhealed, remainder::Remainder};
@@ -122,6 +122,37 @@ impl Account {
             }
         }
         None
+    }
+
+    /// Describes a partition of an additional group that none of the running members reads.
+    pub(super) fn unassigned(
+        &self,
+        group: &GroupPlan,
+        plan: &Plan,
+        machines: &Machines,
+    ) -> Option<String> {
+        let live = || group.members.iter().filter(|member| machines.is_up(member));
+        group.additional_groups.values().flatten().find_map(|topic| {
+            live().next()?;
+            let partitions = self.partitions(topic, plan);
+            let unread = partitions.iter().find(|partition| {
+                live().all(|member| {
+                    self.position(&group.consumer_of(member, topic), partition).is_none()
+                })
+            })?;
+            Some(format!("no member reads {unread}"))
+        })
+    }
+
+    /// Returns an additional group whose current generation lacks the member's process.
+    pub(super) fn left_additional<'g>(
+        &self,
+        group: &'g GroupPlan,
+        member: &str,
+    ) -> Option<&'g String> {
+        group.additional_groups.iter().find_map(|(name, topics)| {
+            self.is_outside(name, &group.consumer_of(member, &topics[0])).then_some(name)
+        })
     }
 
     /// Returns why a share group is not finished: a record is in flight or unread, or a member is still processing.

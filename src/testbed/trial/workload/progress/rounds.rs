@@ -5,6 +5,8 @@ use std::time::Duration;
 use retrial_env::Instant;
 use retrial_history::{NodeName, ProgramEvent};
 use retrial_machines::Machines;
+use retrial_model::extra_name;
+use retrial_types::TopicPartition;
 
 use super::Progress;
 
@@ -41,11 +43,16 @@ impl Progress {
     /// left after it.
     pub(crate) fn is_early_or_last(&self, group: &str, member: &str, machines: &Machines) -> bool {
         let account = self.account.lock();
+        let committed = |partition: &TopicPartition| {
+            let plan = self.plan.groups.get(group);
+            let consumer = plan.map(|plan| plan.consumer_of(member, partition.topic.as_str()));
+            account.committed(consumer.as_deref().and_then(extra_name).unwrap_or(group), partition)
+        };
         let is_early = match (account.work.groups.get(group), account.work.programs.get(member)) {
             (Some(work), Some(program)) => {
                 let mut held =
                     program.process.unfinished.keys().filter(|it| work.undone.contains(it));
-                held.any(|it| account.committed(group, &it.partition) > it.offset)
+                held.any(|delivery| committed(&delivery.partition) > delivery.offset)
                     || !program.process.sends.is_empty()
             }
             _ => account.consumers.get(member).is_some_and(|it| it.has_records_in_hand()),
@@ -56,7 +63,7 @@ impl Progress {
             || (!sources.any(|(name, _)| machines.is_up(name))
                 && account
                     .received_by(member)
-                    .all(|(_, it, _)| account.committed(group, it) + 1 >= account.end(it)))
+                    .all(|(_, partition, _)| committed(partition) + 1 >= account.end(partition)))
     }
 
     /// Returns an event for each real program that has stopped working. The idle timeout must have passed without a fault.
@@ -68,6 +75,10 @@ impl Progress {
     ) -> Vec<(NodeName, ProgramEvent)> {
         let account = self.account.lock();
         let hangs = account.work.programs.iter().filter_map(|(node, program)| {
+            let left = program.group.as_deref().and_then(|group| {
+                let additional = account.left_additional(&self.plan.groups[group], node);
+                account.is_outside(group, node).then_some(group).or(additional.map(String::as_str))
+            });
             let how = match &program.group {
                 _ if machines.is_restarting(node) => "keeps exiting with an error".to_owned(),
                 _ if !machines.is_up(node)
@@ -77,9 +88,7 @@ impl Progress {
                 }
                 None if self.plan.run.paced => return None,
                 None => "is running, and has neither sent a record nor exited".to_owned(),
-                Some(group) if account.is_outside(group, node) => {
-                    format!("is running, and has not rejoined {group}")
-                }
+                Some(_) if left.is_some() => format!("is running, and has not rejoined {}", left?),
                 Some(group) => {
                     let log = self.log(&account, group, machines);
                     let mut read = account.consumers.get(node)?.reading().map(|it| it.0);
