@@ -23,7 +23,7 @@ use retrial_plan::{Alternative, Plan, ProducerPlan, longest_match};
 
 use crate::{
     declared::{Problem, is_removal},
-    ids::{self, Work},
+    ids::{self, Slots, Work},
     items::{Fields, Item, is_masked, payload},
     ledger::{Assumption, Ledger, Origin, Write},
     serial::Class,
@@ -181,25 +181,6 @@ impl Judge<'_> {
         owner.map(|work| (work, 0)).into_iter().collect()
     }
 
-    /// Returns the fields that an owed output must have.
-    pub fn expected(&self, destination: &Destination, owed: &Owed, work: Work) -> Fields {
-        owed.fields.clone().unwrap_or_else(|| {
-            template::instantiate(
-                &destination.templates[owed.template].content,
-                self.ledger.inputs[work].slots(),
-            )
-        })
-    }
-
-    /// Returns the headers that its request must have.
-    fn headers(&self, owed: &Owed, work: Work) -> Fields {
-        let mut headers = owed.headers.clone();
-        for value in headers.values_mut().filter(|_| owed.fields.is_none()) {
-            *value = template::fill(value, self.ledger.inputs[work].slots());
-        }
-        headers
-    }
-
     /// True if an item is this output of an input, apart from the fields of `ignored`.
     fn is_equal(
         &self,
@@ -210,10 +191,11 @@ impl Judge<'_> {
         ignored: &[String],
     ) -> bool {
         let cause = &destination.templates[owed.template];
+        let slots = self.ledger.inputs[work].slots_for(item);
         if ids == 0 {
             return destination.compared(&item.fields) == owed.fields;
         } else if cause.batched || item.named.len() > 1 || ids >= 2 * owed.ids {
-            return template::contains(&item.fields, &self.expected(destination, owed, work));
+            return template::contains(&item.fields, &expected(destination, owed, slots));
         }
         let (mut content, mut fields, mut expected) =
             (cause.content.clone(), item.fields.clone(), owed.fields.clone());
@@ -222,14 +204,14 @@ impl Judge<'_> {
             .iter_mut()
             .chain([&mut fields])
             .for_each(|fields| fields.retain(|name, _| !is_masked(ignored, name)));
-        let known = Known { input: Some(self.ledger.inputs[work].slots()), previous: None };
+        let known = Known { input: Some(slots), previous: None };
         let has_header = |(name, value): (&String, &String)| {
             item.headers.get(name) == Some(value) || is_masked(ignored, name)
         };
         template::read(&content, &fields, known)
             .is_some_and(|read| expected.is_none_or(|expected| read == expected))
             && (item.headers.is_empty() && !item.is_alone
-                || self.headers(owed, work).iter().all(has_header))
+                || headers(owed, slots).iter().all(has_header))
     }
 
     /// Counts an item for an output that one input owes, if it is one.
@@ -261,9 +243,10 @@ impl Judge<'_> {
             return reading.effects.extend(vec![(work, *effect); (ids / owed.ids.max(1)).max(1)]);
         }
         let actual: Fields = item.fields.clone().into_iter().chain(item.headers.clone()).collect();
+        let slots = self.ledger.inputs[work].slots_for(item);
         let others = all.iter().map(|(effect, owed)| {
-            let mut expected = self.expected(destination, owed, work);
-            expected.extend(item.headers.clone().into_iter().chain(self.headers(owed, work)));
+            let mut expected = expected(destination, owed, slots);
+            expected.extend(item.headers.clone().into_iter().chain(headers(owed, slots)));
             (*effect, expected)
         });
         let Some((effect, expected)) =
@@ -333,7 +316,7 @@ impl Judge<'_> {
         work: Work,
     ) -> Option<usize> {
         let input = &self.ledger.inputs[work];
-        let known = Known { input: Some(input.slots()), previous: None };
+        let known = Known { input: Some(input.slots_for(item)), previous: None };
         let present =
             lower_words(item.fields.values().chain(item.headers.values()).map(String::as_str));
         let has = |needed: BTreeSet<String>| match alternative.content.is_empty() {
@@ -346,10 +329,18 @@ impl Judge<'_> {
             }),
         };
         let Some(name) = &alternative.instead_of else {
+            let values = |slots: &Slots| {
+                let own = slots
+                    .iter()
+                    .filter(|(slot, word)| slot.starts_with(Field::VALUE) && *word != "null");
+                lower_words(own.map(|(_, word)| &**word))
+            };
+            let repeated = input.repetitions.iter().map(values).filter(|words| !words.is_empty());
+            let has_payload = repeated.chain([self.payload_words(work)]).any(has);
             // A second one, such as an alert beside a dead letter, is no repetition.
             let is_first =
                 input.diverted_to.as_ref().is_none_or(|first| *first == output.destination);
-            return (is_first && has(self.payload_words(work))).then(|| self.terms.alternative());
+            return (is_first && has_payload).then(|| self.terms.alternative());
         };
         let destination = self.terms.destinations.get(&**name)?;
         let all = (destination.first_effect..).zip(destination.owed.get(&self.class(work))?);
@@ -370,7 +361,7 @@ impl Judge<'_> {
         owed: &Owed,
         work: Work,
     ) -> BTreeSet<String> {
-        let expected = self.expected(destination, owed, work);
+        let expected = expected(destination, owed, self.ledger.inputs[work].slots());
         &lower_words(expected.values().map(String::as_str)) & &self.payload_words(work)
     }
 
@@ -416,6 +407,21 @@ impl Judge<'_> {
         });
         all.collect()
     }
+}
+
+/// Returns the fields that an owed output must have for a record with these words.
+fn expected(destination: &Destination, owed: &Owed, slots: &Slots) -> Fields {
+    let content = &destination.templates[owed.template].content;
+    owed.fields.clone().unwrap_or_else(|| template::instantiate(content, slots))
+}
+
+/// Returns the headers that its request must have.
+fn headers(owed: &Owed, slots: &Slots) -> Fields {
+    let mut headers = owed.headers.clone();
+    for value in headers.values_mut().filter(|_| owed.fields.is_none()) {
+        *value = template::fill(value, slots);
+    }
+    headers
 }
 
 pub(crate) fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {

@@ -45,6 +45,8 @@ pub(crate) struct Given {
     pub event: EventId,
     pub content: Content,
     slots: OnceCell<Slots>,
+    /// The words of the records with which an upstream service has repeated it.
+    pub repetitions: Vec<Slots>,
     /// True if it is a request that has been accepted.
     pub is_accepted: bool,
     /// The destination that has rejected it for good, with the effects that it has rejected.
@@ -73,6 +75,17 @@ impl fmt::Display for Given {
 impl Given {
     pub fn slots(&self) -> &Slots {
         self.slots.get_or_init(|| slots(&self.content))
+    }
+
+    /// Returns the words of the one of its records that has most in common with an item, since any may have caused that.
+    pub fn slots_for(&self, item: &Item) -> &Slots {
+        let shared = |slots: &Slots| {
+            let values = || item.fields.values().chain(item.headers.values());
+            slots.values().filter(|word| values().any(|value| value.contains(*word))).count()
+        };
+        self.repetitions.iter().fold(self.slots(), |best, other| {
+            if shared(other) > shared(best) { other } else { best }
+        })
     }
 
     pub fn count(&self, effect: usize) -> usize {
@@ -205,6 +218,7 @@ impl Ledger {
                 event,
                 content,
                 slots: OnceCell::new(),
+                repetitions: Vec::new(),
                 is_accepted: false,
                 rejection: None,
                 receipts: Vec::new(),
@@ -215,9 +229,10 @@ impl Ledger {
         work
     }
 
-    /// Makes these words of an input its ids.
+    /// Makes these words of an input's latest record its ids.
     pub fn identify(&mut self, work: Work, slots: &[String]) {
-        let words = self.inputs[work].slots();
+        let input = &self.inputs[work];
+        let words = input.repetitions.last().unwrap_or(input.slots());
         slots.iter().filter_map(|slot| words.get(slot)).for_each(|id| self.ids.add(id, work));
     }
 

@@ -147,6 +147,9 @@ pub enum ProgramEvent {
     /// A verdict depends on something that the contract does not permit yet. Its cause shows that, unless it concerns the
     /// whole trial.
     Asked(Arc<Question>),
+    /// A member received a record with which another program has repeated its output `first`. The two are one piece of work,
+    /// even if they differ in a masked field. Its cause is the repeated output.
+    Repeats { of: Delivery, first: RecordId },
 }
 
 impl ProgramEvent {

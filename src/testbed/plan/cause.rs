@@ -175,6 +175,8 @@ causes! {
     /// A real program restarted, and sent a record again that its previous process had already written. Idempotence
     /// covers only the retries of one producer.
     ResentAfterRestart => "Commit the program's progress in one transaction with its records, or deduplicate by an id in the consumer.";
+    /// An upstream service sent its output for one record twice, and this one took the second for new work.
+    RepeatedUpstream => "Deduplicate by an id that is the same in both records: derive it from the upstream input, and do not generate it for each send.";
     /// The consumer had no committed offset, or its position was out of range, so it started at the end of the log and
     /// skipped the earlier records.
     ResetToLatest => "Set auto.offset.reset=earliest, or none to handle a missing position yourself.";

@@ -186,6 +186,7 @@ sentences! {
         Diverted { of, to } "diverts {}@{} to {to}", of.partition, of.offset;
         Deviated { output, what } "{output} differs from the serial run: {what}";
         Asked { 0: question } "{question}";
+        Repeats { of, first } "{}@{} repeats {first}", of.partition, of.offset;
         Retracted { effect, of } "effect {} of {}@{} is gone", effect + 1, of.partition, of.offset;
         Uncertain { reason } "uncertain: {reason}";
         SentEqual { record, previous } "{record} has the content of {previous}";

@@ -73,6 +73,11 @@ impl Script {
                 let of = self.all_of(&words[..1]).remove(0);
                 self.event(node, ProgramEvent::Forwarded { of, copy: words[1].parse().unwrap() });
             }
+            // `gets-repeat 3 shop#0`
+            "gets-repeat" => {
+                let of = self.all_of(&words[..1]).remove(0);
+                self.event(node, ProgramEvent::Repeats { of, first: words[1].parse().unwrap() });
+            }
             // `equals shop#1 shop#0`: the first has the content of the second. `equals-elsewhere`: from another sender.
             "equals" | "equals-elsewhere" => {
                 let [record, previous] = [0, 1].map(|index| words[index].parse().unwrap());

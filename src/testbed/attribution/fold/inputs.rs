@@ -6,6 +6,7 @@ use retrial_history::{
     Change, Content, Delivery, Event, Input, Medium, NodeName, Output, ProgramEvent, Source,
 };
 
+use super::pipeline::Provenance;
 use super::subject::{Derived, Role, Subject, processed};
 use crate::{
     declared::is_removal,
@@ -15,7 +16,12 @@ use crate::{
 };
 
 impl Subject {
-    pub(super) fn on_input(&mut self, event: &Event, Input { source, content }: &Input) {
+    pub(super) fn on_input(
+        &mut self,
+        event: &Event,
+        Input { source, content }: &Input,
+        provenance: Option<&Provenance>,
+    ) {
         // Callers with a common hop see each other's requests there.
         let shares_hop = self.plan.callers.get(&*event.node).is_some_and(|caller| {
             self.terms.has_serial_run
@@ -29,6 +35,9 @@ impl Subject {
             {
                 let is_input = topics.contains(&delivery.partition.topic.0);
                 if !self.on_copy(&event.node, delivery) && is_input {
+                    if let Some(provenance) = provenance {
+                        self.adopt(event, delivery, content, provenance);
+                    }
                     self.on_record(event, delivery, content);
                 }
             }
@@ -54,12 +63,14 @@ impl Subject {
     pub(super) fn on_record(&mut self, event: &Event, delivery: &Delivery, content: &Content) {
         let work = self.ledger.add_input(Origin::of(delivery), event.id, content);
         self.ledger.add_receipt(work, &event.node, delivery);
-        if self.ledger.inputs[work].receipts.len() == 1 {
+        let class = self.judge().class(work);
+        let is_foreign = self.terms.has_serial_run && matches!(class, Class::Other(_));
+        if self.ledger.inputs[work].receipts.len() == 1
+            || (is_foreign && self.add_repetition(work, content))
+        {
             self.identify(work);
         }
         self.attribute_early_writes(event, work);
-        let class = self.judge().class(work);
-        let is_foreign = self.terms.has_serial_run && matches!(class, Class::Other(_));
         let is_new = is_foreign && !self.terms.reached.contains_key(&class);
         // What the group has sent itself for no record, such as a probe at its start, is no input of a serial run either.
         let is_own =

@@ -2,6 +2,7 @@
 
 mod inputs;
 mod outputs;
+mod pipeline;
 mod review;
 mod subject;
 mod trial;

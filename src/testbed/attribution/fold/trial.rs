@@ -6,8 +6,8 @@ use std::{
 };
 
 use retrial_history::{
-    Change, Deviation, Event, EventKind, MachineEvent, NO_RESPONSE, ProgramEvent, RecordId,
-    TrialEvent,
+    Change, Delivery, Deviation, Event, EventKind, MachineEvent, NO_RESPONSE, ProgramEvent,
+    RecordId, Source, TrialEvent,
 };
 use retrial_plan::{EventName, Plan};
 use rustc_hash::FxHashMap as HashMap;
@@ -63,7 +63,20 @@ impl Attribution {
     pub fn apply(&mut self, event: &Event) -> Vec<Derived> {
         match &event.kind {
             EventKind::Program(ProgramEvent::Input(input)) => {
-                self.subjects.iter_mut().for_each(|it| it.on_input(event, input));
+                let provenance = match &input.source {
+                    Source::Record(Delivery { record: Some(record), .. }) => {
+                        // A caller has the writes of all programs. Groups come first, and have only their own.
+                        let sender = self
+                            .subjects
+                            .iter()
+                            .find(|subject| subject.ledger.sent.contains_key(record));
+                        sender.and_then(|sender| sender.provenance(record))
+                    }
+                    _ => None,
+                };
+                for subject in &mut self.subjects {
+                    subject.on_input(event, input, provenance.as_ref());
+                }
             }
             EventKind::Program(ProgramEvent::Sent { record, topic, .. }) => {
                 self.topics.insert(record.clone(), topic.clone());

@@ -191,6 +191,17 @@ const UNKNOWN: &str = "
     * billing/1 processes 0 => billing/1 is-misconfigured no such host
     = unknown billing processed-at-least-once lag-drains
 
+    # an upstream service repeats its output with another id
+    is-a-program
+    shop acks 0..1
+    billing/1 polls 0..1
+    billing/1 gets-repeat 1 shop#0
+    billing/1 observes 0 0..1
+    log 0..1
+    = repeated-upstream billing effect-at-most-once 0@1
+    * observes 0 0..1 => observes 0 0
+    = holds billing effect-at-most-once effect-at-least-once
+
     # a restarted program sends a unique record again
     shop-is-a-program
     shop acks 0..1

@@ -394,6 +394,18 @@ pub(crate) fn why_copies_done(case: &Case<'_>, group: &str, anomaly: &CopyRepeat
     if (&ids[0].producer, ids[0].number) == (&ids[1].producer, ids[1].number) {
         return why_duplicated(case, ids, retry);
     }
+    if (&originals[0].producer, originals[0].number)
+        != (&originals[1].producer, originals[1].number)
+    {
+        let mut sends =
+            Vec::from_iter(originals.iter().filter_map(|id| Some((case.sent(id)?, id))));
+        sends.sort_unstable_by_key(|(event, _)| *event);
+        let evidence =
+            sends.into_iter().zip(["", " for the same input"]).map(|((event, id), how)| {
+                Evidence::new(event, format!("{} sent {id}{how}", id.producer))
+            });
+        return Reason::new(Cause::RepeatedUpstream, evidence);
+    }
     if originals[0] != originals[1] {
         return why_duplicated(case, originals, None);
     }

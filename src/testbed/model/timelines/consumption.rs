@@ -41,7 +41,7 @@ pub struct SeenRecord<'l> {
 }
 
 /// Identifies a piece of work by the producer and number of its original record. Duplicates of that record in the log,
-/// resends and copies in retry topics are the same piece of work.
+/// resends, repetitions by an upstream service, and copies in retry topics are the same piece of work.
 pub type WorkId<'l> = (&'l str, u64);
 
 /// An output record, with the input record for which it was sent.
@@ -70,6 +70,8 @@ pub struct Consumption {
     members: SortedMap<NodeName, Arc<str>>,
     groups: SortedMap<Arc<str>, SortedMap<TopicPartition, Entries>>,
     origins: HashMap<RecordId, Origin>,
+    /// The first output that each of these records repeats.
+    repeats: HashMap<RecordId, RecordId>,
     /// The index of each observed effect in its group's list of effects.
     kinds: Timeline<usize>,
 }
@@ -121,6 +123,9 @@ impl Consumption {
                     });
                 let entry = self.of(group, of);
                 entry.retracted.extend(last.map(|last| [entry.effects.remove(last), event.id]));
+            }
+            ProgramEvent::Repeats { of, first } => {
+                self.repeats.extend(of.record.clone().map(|record| (record, first.clone())));
             }
             ProgramEvent::Forwarded { of, copy } => {
                 self.of(group, of).outputs.push(copy.clone());
@@ -221,6 +226,7 @@ impl Consumption {
     /// Returns the piece of work that a record represents.
     pub fn work_of<'r>(&'r self, group: &str, record: &'r RecordId) -> WorkId<'r> {
         let original = self.original(group, record);
+        let original = self.repeats.get(original).unwrap_or(original);
         (&original.producer, original.number)
     }
 

@@ -49,6 +49,8 @@ pub struct GroupWork {
     topics: Vec<Arc<str>>,
     /// Its name, and those of its additional groups.
     names: Vec<Arc<str>>,
+    /// The pieces of work that are complete. Another record of one needs no effect, because a program may deduplicate.
+    done: BTreeSet<(Arc<str>, u64)>,
 }
 
 /// The group of a program, while one of its events is applied.
@@ -65,8 +67,15 @@ impl<'m> Member<'m> {
         self.work.names.iter().fold(of, |of, group| self.consumption.original_delivery(group, of))
     }
 
+    fn work_of(&self, original: &Delivery) -> Option<(Arc<str>, u64)> {
+        let (producer, number) =
+            self.consumption.work_of(&self.work.names[0], original.record.as_ref()?);
+        Some((producer.into(), number))
+    }
+
     fn is_processed(&self, original: &Delivery) -> bool {
-        self.work.names.iter().any(|group| self.consumption.is_processed(group, original))
+        self.work_of(original).is_some_and(|work| self.work.done.contains(&work))
+            || self.work.names.iter().any(|group| self.consumption.is_processed(group, original))
     }
 }
 
@@ -238,6 +247,9 @@ impl Program {
                 member.work.undone.retain(|it| it.record.as_ref() != Some(copy));
                 process.unfinished.remove(of);
             }
+            (ProgramEvent::Repeats { of, .. }, Some(member)) if member.is_processed(of) => {
+                member.work.undone.remove(of);
+            }
             (ProgramEvent::Sent { record, .. }, _) => {
                 self.has_worked = true;
                 self.has_sent = true;
@@ -305,6 +317,13 @@ impl Program {
         process.last_completed = now;
         process.last_active = now;
         member.work.undone.remove(original);
+        if let Some(work) = member.work_of(original) {
+            let GroupWork { undone, names, done, .. } = member.work;
+            let is_same =
+                |record: &_| member.consumption.work_of(&names[0], record) == (&*work.0, work.1);
+            undone.retain(|other| !other.record.as_ref().is_some_and(is_same));
+            done.insert(work);
+        }
         self.completed.insert(original.clone())
     }
 }

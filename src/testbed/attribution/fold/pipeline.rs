@@ -1,0 +1,89 @@
+//! Follows a record from the service that has sent it to one that receives it.
+//!
+//! Each service is judged by its own contract, so a finding names the one at which a record went wrong. Those verdicts add up
+//! to one from end to end, because the receiver adopts what the sender's judge has found: two records that count as the same
+//! output of the same input are one piece of work.
+
+use retrial_history::{Content, Delivery, Event, EventId, ProgramEvent, RecordId};
+
+use super::subject::Subject;
+use crate::{
+    ids::slots,
+    ledger::{Origin, Write},
+    serial::Class,
+};
+
+/// What a record is to its sender, unless it is simply an output that was owed.
+pub(super) enum Provenance {
+    /// It repeats this record, by this write.
+    Repeats(RecordId, EventId),
+    /// It is an alternative, or no input owes it. The sender's verdict covers it, and no serial run shows what it causes.
+    Irregular,
+}
+
+impl Subject {
+    /// Returns the provenance of a record that it has sent.
+    pub(super) fn provenance(&self, record: &RecordId) -> Option<Provenance> {
+        let Subject { ledger, terms, .. } = self;
+        let index = *ledger.sent.get(record)?;
+        let write = &ledger.writes[index];
+        let destination =
+            terms.required().find(|required| required.name == write.output.destination)?;
+        let effects = |write: &Write| {
+            Vec::from_iter(write.credits.iter().map(|credit| (credit.work, credit.effect)))
+        };
+        let own = effects(write);
+        if own.iter().all(|&(work, effect)| effect == terms.alternative() || ledger.is_waived(work))
+        {
+            // Elsewhere, a regular output may count for no single input.
+            let is_exact = !destination.has_totals() && !destination.has_background;
+            return is_exact.then_some(Provenance::Irregular);
+        }
+        let is_repeated = own.iter().all(|&(work, effect)| ledger.inputs[work].count(effect) > 1);
+        let mut earlier = is_repeated.then(|| ledger.writes[..index].iter())?;
+        let first = earlier
+            .find(|first| first.output.destination == destination.name && effects(first) == own)?;
+        Some(Provenance::Repeats(first.output.record.clone()?, write.event))
+    }
+
+    /// Adopts the provenance of a record that a member has received, before it becomes an input.
+    pub(super) fn adopt(
+        &mut self,
+        event: &Event,
+        delivery: &Delivery,
+        content: &Content,
+        provenance: &Provenance,
+    ) {
+        let (origin, topic) = (Origin::of(delivery), &delivery.partition.topic.0);
+        let is_new = |record: &RecordId| {
+            self.terms.reached.contains_key(&Class::Other(topic.clone()))
+                && !self.ledger.sent.contains_key(record)
+                && !self.ledger.works.contains_key(&origin)
+        };
+        let Some(record) = delivery.record.clone().filter(is_new) else { return };
+        let consumer = Some(self.plan.groups[&*self.name].consumer_of(&event.node, topic).into());
+        match provenance {
+            Provenance::Repeats(first, write) => {
+                let of_first = Origin::Numbered(first.producer.clone(), first.number);
+                let work = self.ledger.add_input(of_first, event.id, content);
+                self.ledger.works.insert(origin, work);
+                let repeats = ProgramEvent::Repeats { of: delivery.clone(), first: first.clone() };
+                self.emit(consumer, Some(*write), repeats);
+            }
+            // Every record owes a hand-written effect.
+            Provenance::Irregular if !self.terms.declared.is_empty() => {}
+            Provenance::Irregular => {
+                self.ledger.waived.insert(origin, None);
+                self.emit(consumer, Some(event.id), ProgramEvent::Waived { record, with: None });
+            }
+        }
+    }
+
+    /// Adds the words of a further record of an input, if they are new. Returns true if so.
+    pub(super) fn add_repetition(&mut self, work: crate::ids::Work, content: &Content) -> bool {
+        let input = &mut self.ledger.inputs[work];
+        let words = (input.content != *content).then(|| slots(content));
+        let new = words.filter(|words| !input.repetitions.contains(words));
+        new.map(|words| input.repetitions.push(words)).is_some()
+    }
+}
