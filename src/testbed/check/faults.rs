@@ -165,6 +165,8 @@ impl Site<'_> {
             _ if !plan.run.paced => return None,
             Fault::HotKey if repeats_keys && stage.judges_extras(name) => send(Basic::HotKey),
             Fault::Backlog if stage.judges_extras(name) => send(Basic::Backlog),
+            // The round sends its input late.
+            Fault::Lag if stage.may_lag(topic) => self.first(Action::Note),
             // The round's load is the backlog.
             Fault::Backlog => self.first(Action::Note),
             // A consumer that keeps up sees no gap within a poll. The trial's producers have the transactions.

@@ -17,6 +17,8 @@ const CRASH_LOOP_RESTART: Span = Span::from_millis(50_000);
 const HURRIED_TIMEOUT: Duration = Duration::from_secs(70);
 /// The records that follow a burst one by one, so that input also arrives during the fault.
 const STRAGGLERS: u64 = 2;
+/// The time by which a lagging topic is behind. The programs work on a burst of the others within it.
+const LAG: Span = Span::from_millis(5_000);
 /// The most rounds of many minutes in a trial, so that several threads can share them.
 const MAX_LONG: usize = 3;
 /// The rounds of one job if each needs a trial of its own.
@@ -84,6 +86,7 @@ impl Round {
                     | LargeRecord
                     | HotKey
                     | Backlog
+                    | Lag
                     | MissingKey
                     | Tombstone
                     | Offline
@@ -157,6 +160,24 @@ impl Round {
         self.input(stage).into_iter().chain(late).map(|it| it.0).sum::<u64>() + stage.probe
     }
 
+    /// Returns when a send begins, in a round whose fault waits for no action. Positions count from 1.
+    fn delay(&self, stage: &Stage, position: u64, send: &Action) -> Span {
+        let Injection { fault, point, .. } = &self.faults[0];
+        let lags = |actor| {
+            stage
+                .plan
+                .producers
+                .get(actor)
+                .is_some_and(|producer| producer.topic == *point.kind.what)
+        };
+        match send {
+            Action::Send { actor, .. } if *fault == Fault::Lag && lags(actor) => LAG,
+            _ if stage.plan.has_followers() => Span::default(),
+            // Each send comes in a segment of its own, which compaction needs.
+            _ => Span::from_millis(position * 1_500),
+        }
+    }
+
     fn steps(&self, stage: &Stage, number: usize, after: Option<&str>) -> Vec<Step> {
         let round = round_id(number);
         let mut previous = stage.plan.run.paced.then(|| round.clone());
@@ -189,13 +210,9 @@ impl Round {
         let begins = when(EventName::Quiescent, after);
         let input = match faults.first().map(|it| &it.trigger) {
             Some(Trigger::After { .. }) => {
-                // Each send comes in a segment of its own, which compaction needs.
-                let later = (1..).zip(sends).map(|(at, it)| {
-                    step(
-                        None,
-                        Trigger::After { step: round.clone(), wait: Span::from_millis(at * 1_500) },
-                        it,
-                    )
+                let later = (1..).zip(sends).map(|(position, send)| {
+                    let wait = self.delay(stage, position, &send);
+                    step(None, Trigger::After { step: round.clone(), wait }, send)
                 });
                 [step(Some(&round), begins, Action::Note)].into_iter().chain(later).collect()
             }

@@ -185,6 +185,7 @@ space! {
     LargeRecord "large-record" Input Burst "a large record" { Own: Topic }
     HotKey "hot-key" Input Burst "a hot key" { Own: Topic }
     Backlog "backlog" Input Burst "a backlog" { Own: Topic }
+    Lag "lag" Input Burst "a topic that lags behind the others" { Own: Topic }
     MissingKey "missing-key" Input Burst "a record without a key" { Own: Topic }
     Tombstone "tombstone" Input Burst "a tombstone" { Own: Topic }
     Reject "reject" Peers Burst "a permanent 422 for one request" { Own: Response }

@@ -179,9 +179,18 @@ impl Stage {
             })
     }
 
-    /// True if the content of an output depends on the earlier records of its key, so that no fault may add or remove one.
+    /// True if a story goes on in another topic after this one, and no contract rules out that this one lags.
+    pub fn may_lag(&self, topic: &str) -> bool {
+        let producers = &self.plan.producers;
+        let others = producers.values().filter(|producer| producer.topic != topic);
+        others.flat_map(|producer| &producer.follows).any(|first| producers[first].topic == topic)
+            && !self.plan.rules_out_lag(topic)
+    }
+
+    /// True if an output may depend on the earlier records of its entity, so that no fault may add or remove one.
     pub fn is_stateful(&self) -> bool {
-        self.setup.contracts.values().any(|contract| !contract.stateful.is_empty())
+        self.plan.has_followers()
+            || self.setup.contracts.values().any(|contract| !contract.stateful.is_empty())
     }
 
     /// True if a number, a final state or a stateful output is judged, which every record of the input changes.
@@ -327,6 +336,7 @@ pub(crate) fn paced(plan: &Plan, serial: Serial) -> Result<Plan, &'static str> {
         .chain(plan.callers.keys());
     let mut all = sources.flat_map(|source| templates(plan, source));
     let is_brief = serial == Serial::Brief
+        && !plan.has_followers()
         && all.all(|template| !grows(template) && !template.0.contains("{i%"))
         && producers()
             .flat_map(|producer| producer.headers.values())

@@ -29,6 +29,8 @@ pub struct Setup {
     pub skips_verification: bool,
     /// How long a leader keeps the state of an idle producer (`producer.id.expiration.ms`).
     pub producer_id_expiration: Duration,
+    /// The producer that each of these follows.
+    pub follows: IndexMap<Arc<str>, Arc<str>>,
     /// The producers that are real programs.
     pub programs: Vec<Arc<str>>,
     /// The hops of each caller's requests, and of each input's items. Its effects come last.

@@ -142,6 +142,12 @@ pub struct ProducerPlan {
     /// If true, the records are tombstones: their value is null, which deletes their key from a compacted topic.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tombstones: bool,
+    /// An earlier producer whose records these continue, as payments continue orders. Each record waits until a real program has
+    /// received the one with its number and has fallen silent, for at most a minute. Its time is at most a second later than
+    /// that one's. It does not wait for a producer that is idle, so `send` steps can make it overtake. If a contract has
+    /// waive."lag of TOPIC", it waits until that record is committed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<String>,
     /// The partition to send to, bypassing the partitioner.
     pub partition: Option<i32>,
     /// The client library to simulate.

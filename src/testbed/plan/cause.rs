@@ -70,6 +70,8 @@ causes! {
     HandedOff => "Commit an offset only after the tasks have finished that record and all before it.";
     /// The handler failed on the record, and the loop continued with the next one.
     SkippedAfterError => "Retry the failed record, or write it to a dead-letter topic before you commit past it.";
+    /// The program moved past the record before it had processed an earlier one of the same story, in another partition.
+    OvertookPredecessor => "Store a record that comes early, and complete its work when the other arrives: Kafka keeps no order between partitions.";
     /// The program received the record and committed past it, but never produced its effect, although it kept running.
     SkippedByProgram =>
         "Find the branch that drops such a record or the buffer that keeps it, or if that is intended remove `effect`, so that a contract is proposed.";

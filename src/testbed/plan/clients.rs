@@ -43,6 +43,17 @@ impl Plan {
         self.topics_of(group).into_iter().chain(additional).collect()
     }
 
+    /// Returns the producers that this one follows, the nearest first.
+    pub fn predecessors(&self, producer: &str) -> impl Iterator<Item = &String> + use<'_> {
+        let before = move |name: &str| self.producers.get(name)?.follows.as_ref();
+        std::iter::successors(before(producer), move |name| before(name))
+    }
+
+    /// True if some producer follows another.
+    pub fn has_followers(&self) -> bool {
+        self.producers.values().any(|producer| producer.follows.is_some())
+    }
+
     /// True if any producer in the plan has a `transactional.id`.
     pub fn has_transactions(&self) -> bool {
         let of_groups =

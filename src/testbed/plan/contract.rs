@@ -220,6 +220,8 @@ pub enum Untested<'n> {
     Unchanged(&'n str),
     /// The other outputs of a record, once a service has rejected this one for good.
     Rejection(&'n str),
+    /// A story whose later part is read before its part in this topic.
+    Lag(&'n str),
 }
 
 impl Untested<'_> {
@@ -240,6 +242,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Sample(sample) => write!(f, "sample {sample}"),
             Untested::Gaps(output) => write!(f, "gaps in {output}"),
             Untested::Unchanged(output) => write!(f, "overwriting {output}"),
+            Untested::Lag(topic) => write!(f, "lag of {topic}"),
             Untested::Rejection(output) => write!(f, "rejection by {output}"),
         }
     }
@@ -266,6 +269,12 @@ impl Plan {
             Some(contract) => !contract.waive.contains_key("*") || !contract.require.is_empty(),
             None => effects.is_empty(),
         }
+    }
+
+    /// True if a contract says that no record is read before the one in this topic that it follows.
+    pub fn rules_out_lag(&self, topic: &str) -> bool {
+        let name = Untested::Lag(topic).to_string();
+        self.contract.values().any(|contract| contract.waive.contains_key(&name))
     }
 
     /// True if it is a group of real programs whose work nothing shows.

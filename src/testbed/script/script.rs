@@ -150,6 +150,10 @@ fn setup(text: &str) -> Setup {
             .collect(),
         groups: [("billing".into(), billing)].into(),
         callers: crate::programs::callers(has_flag(text, "has-two-effects")),
+        follows: has_flag(text, "till-follows-shop")
+            .then(|| ("till".into(), "shop".into()))
+            .into_iter()
+            .collect(),
         voters: vec!["b1".into(), "b2".into(), "b3".into()],
         min_insync_replicas: 1,
         producer_id_expiration: Duration::from_secs(60),

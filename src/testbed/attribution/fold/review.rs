@@ -7,6 +7,7 @@ use retrial_history::{Change, Deviation, Field, ProgramEvent, Question, Uncertai
 use super::subject::{Role, Subject};
 use crate::{
     declared::{Declared, is_removal},
+    ledger::Origin,
     propose,
     questions::{Questions, waiver_question},
     terms::Destination,
@@ -83,6 +84,7 @@ impl Subject {
                 }
             }
         }
+        let has_deviated = !events.is_empty();
         let questions = questions
             .into_iter()
             .map(|(cause, question)| (cause, ProgramEvent::Asked(Arc::new(question))));
@@ -90,7 +92,7 @@ impl Subject {
             .into_iter()
             .chain(questions)
             .for_each(|(cause, event)| self.emit(None, cause, event));
-        doubts.extend(self.altered_history());
+        doubts.extend(self.altered_history().or_else(|| self.altered_story(has_deviated)));
         doubts.iter().for_each(|reason| self.doubt(reason));
     }
 
@@ -118,6 +120,25 @@ impl Subject {
                 ))
             })
         })
+    }
+
+    /// Like [`Self::altered_history`], for a story of several producers. Any of its outputs may need any of its records.
+    fn altered_story(&self, has_deviated: bool) -> Option<String> {
+        let inputs = &self.ledger.inputs;
+        let story = |work: usize| {
+            let Origin::Numbered(producer, number) = &inputs[work].origin else { return None };
+            let first = self.plan.predecessors(producer).last();
+            Some((first.map_or(&**producer, String::as_str), *number))
+        };
+        let (diverted, others): (Vec<_>, Vec<_>) =
+            (0..inputs.len()).partition(|work| inputs[*work].count(self.terms.alternative()) > 0);
+        diverted.into_iter().filter(|work| story(*work).is_some()).find_map(|diverted| {
+let mut same = others.iter().copied().filter(|work| story(*work) == story(diverted));
+let other = same.find(|work| has_deviated || self.owed(*work).iter().any(|effect| inputs[*work].count(*effect) == 0))?;
+Some(format!(
+"{} was diverted, and no serial run shows what {} owes without it. Leave out this fault with --skip, or give the samples different ids",
+inputs[diverted], inputs[other]))
+})
     }
 
     /// Returns the hand-written entries that are not only on the way, each with its effect.

@@ -202,6 +202,21 @@ const UNKNOWN: &str = "
     * observes 0 0..1 => observes 0 0
     = holds billing effect-at-most-once effect-at-least-once
 
+    # a payment is dropped before its order is processed
+    is-a-program
+    till-follows-shop
+    till acks 0=till#0
+    shop acks orders-1@0=shop#0
+    billing/1 polls 0
+    billing/1 commits 1
+    billing/1 polls orders-1@0
+    wait 5000
+    billing/1 processes orders-1@0
+    log 0=till#0 orders-1@0=shop#0
+    = overtook-predecessor billing effect-at-least-once 0@0
+    * till-follows-shop => has-keys
+    = skipped-by-program billing effect-at-least-once 0@0
+
     # a restarted program sends a unique record again
     shop-is-a-program
     shop acks 0..1

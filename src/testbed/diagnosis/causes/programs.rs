@@ -172,6 +172,42 @@ pub(crate) fn why_output_differs(
         .then(|| Reason::new(Cause::OutputDiffers, [Evidence::new(event.id, says)]))
 }
 
+/// Replaces the reason why a program has dropped a record, if a record that it follows was not processed by then.
+pub(crate) fn or_overtaking(
+    case: &Case<'_>,
+    group: &str,
+    entry: &Entry,
+    passed: Option<EventId>,
+    reason: Reason,
+) -> Reason {
+    let setup = &case.history.setup;
+    let is_open = matches!(reason.cause, Cause::SkippedByProgram | Cause::OutputDiffers);
+    let Some((record, passed)) = entry.record.as_ref().zip(passed).filter(|_| is_open) else {
+        return reason;
+    };
+    let mut producers =
+        std::iter::successors(setup.follows.get(&record.producer), |name| setup.follows.get(*name));
+    let late = producers.find_map(|producer| {
+        let groups = setup.with_additional(setup.main_group(group));
+        let earlier = groups.flat_map(|group| case.consumption.seen_by(group)).find(|seen| {
+            seen.entry
+                .record
+                .as_ref()
+                .is_some_and(|id| id.producer == *producer && id.number == record.number)
+        })?;
+        let done = *earlier.entry.processed.first().filter(|done| **done > passed)?;
+        let place = at(earlier.partition, earlier.offset);
+        Some(Evidence::new(
+            done,
+            format!("{place}, which comes first in its story, was processed only now"),
+        ))
+    });
+    match late {
+        Some(late) => Reason::new(Cause::OvertookPredecessor, reason.why.into_iter().chain([late])),
+        None => reason,
+    }
+}
+
 /// True if the output is in a log and visible to `read_committed` consumers.
 fn is_visible(case: &Case<'_>, output: &RecordId) -> bool {
     let mut places = case.transactions.places(output).iter();

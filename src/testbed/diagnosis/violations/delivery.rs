@@ -12,9 +12,9 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 use crate::case::Case;
 use crate::causes::{
     Completion, Missed, Repetition, RepetitionCause, describe_end, describe_event,
-    describe_stopped, evidence_of, why_committed, why_copies_done, why_dropped_by_program,
-    why_lost_first, why_output_differs, why_output_missing, why_repeated_work, why_row_missing,
-    why_stalled, why_unprocessed,
+    describe_stopped, evidence_of, or_overtaking, why_committed, why_copies_done,
+    why_dropped_by_program, why_lost_first, why_output_differs, why_output_missing,
+    why_repeated_work, why_row_missing, why_stalled, why_unprocessed,
 };
 
 pub(super) fn verb(measure: Measure) -> &'static str {
@@ -105,7 +105,11 @@ pub(super) fn unprocessed<'a>(
             .or_else(|| why_lost_first(case, record, &missed))
             .or_else(|| why_output_missing(case, group, entry?, missed.passed))
             .or_else(|| why_output_differs(case, group, (partition, offset), effect))
-            .or_else(|| why_dropped_by_program(case, group, (partition, offset), entry?, &missed));
+            .or_else(|| why_dropped_by_program(case, group, (partition, offset), entry?, &missed))
+            .map(|reason| match entry {
+                Some(entry) => or_overtaking(case, group, entry, missed.passed, reason),
+                None => reason,
+            });
         let offsets = match own {
             Some(reason) => {
                 &mut others

@@ -33,6 +33,8 @@ pub struct Work {
     pub last_progress: Instant,
     /// When one of them last got an input.
     pub last_input: Instant,
+    /// When one of them first received each record, by producer and number.
+    pub receipts: BTreeMap<(Arc<str>, u64), (Instant, Delivery)>,
     /// When any program last wrote something other than a printed line.
     pub last_output: Instant,
     /// The last lines of each machine, from both output streams.
@@ -174,6 +176,12 @@ impl Work {
         };
         let Some(program) = self.programs.get_mut(machine_of(client)) else { return };
         let now = Instant::from_nanos(event.at);
+        for delivery in event.kind.polled() {
+            let Some(record) = &delivery.record else { continue };
+            self.receipts
+                .entry((record.producer.clone(), record.number))
+                .or_insert_with(|| (now, delivery.clone()));
+        }
         let is_progress = match &event.kind {
             EventKind::Machine(MachineEvent::Started { .. }) if extra_name(client).is_none() => {
                 if program.start(now) {

@@ -121,6 +121,12 @@ impl Clients<'_> {
             self.references.partition(&partition, at.value("partition"), found);
         }
         self.start(name, &plan.start, at, found);
+        if let Some(help) = plan.follows.as_ref().and_then(|first| self.cannot_follow(name, first))
+        {
+            found
+                .add(at.value("follows"), format!("{name} cannot follow this producer"))
+                .help(help);
+        }
         if plan.app.flush_timeout.is_some() && !plan.app.flush {
             let message = "`flush-timeout` has no effect: the program does not call flush()";
             found.add(at.inner("app").entry("flush-timeout"), message).help("remove one of them");
@@ -131,6 +137,23 @@ impl Clients<'_> {
         given.reserve("client.id", name, CLIENT_ID, found);
         given.view(ProducerConfig::from_settings, found);
         transactions::of_producer(plan, &given, at.inner("app"), found);
+    }
+
+    /// Returns the remedy if a producer cannot follow another. A serial run has to send the other's record first.
+    fn cannot_follow(&self, name: &str, first: &str) -> Option<&'static str> {
+        let Plan { producers, groups, .. } = self.plan;
+        let is_earlier = producers.get_index_of(first) < producers.get_index_of(name);
+        let Some(first) = producers.get(first).filter(|first| is_earlier && !first.is_program())
+        else {
+            return Some("name a simulated producer that comes earlier in the file");
+        };
+        let own = &producers[name];
+        if (own.records, own.every, &own.start) != (first.records, first.every, &first.start) {
+            return Some("give both the same `records`, `every` and `start`");
+        }
+        let mut programs = groups.values().filter(|group| group.is_program());
+        let is_read = programs.any(|group| self.plan.inputs_of(group).contains(&first.topic));
+        (!is_read).then_some("its topic must be read by a group that has a `program`")
     }
 
     fn group(&self, name: &str, plan: &GroupPlan, at: Cursor<'_>, found: &mut Findings) {

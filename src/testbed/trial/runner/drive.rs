@@ -36,8 +36,8 @@ use super::{
 };
 use crate::nemesis::Nemesis;
 use crate::workload::{
-    Actors, Auditor, FinalState, IDLE_TIMEOUT_KEY, Pacer, Progress, Schedule, add_clients,
-    audit_program, is_harmless,
+    Actors, Auditor, FinalState, IDLE_TIMEOUT_KEY, Progress, Schedule, add_clients, audit_program,
+    is_harmless,
 };
 
 /// How often the driver checks whether the trial is quiescent. It affects only when the trial ends.
@@ -230,7 +230,6 @@ impl Driver {
         };
         let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), written, apache.clone());
         let tail = schedule.as_ref().map_or(Duration::ZERO, |it| it.tail);
-        let pacer = schedule.map(|it| Arc::new(Pacer::new(&plan, it, &progress)));
         add_clients(
             &plan,
             &machines,
@@ -238,7 +237,7 @@ impl Driver {
             &addresses,
             auditor.written(),
             &context.schemas,
-            pacer,
+            (&progress, schedule),
         )
         .expect("the plan's client settings are checked");
         let audit = audit_program(Arc::clone(&auditor), operations, &machines, &trial);

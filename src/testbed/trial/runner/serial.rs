@@ -141,15 +141,21 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
     }
     let saved = |name| plan.contract.get(name).filter(|contract| contract.is_saved());
     let is_slow = names.iter().filter_map(saved).any(|contract| contract.slow);
-    let trial = |plan: &Plan, is_second: bool, (silence, tail), caches: &StartCaches| {
-        // A backlog follows a time without input, which shows what timers write by themselves.
-        let delay = if silence == Duration::ZERO { TAIL } else { Duration::ZERO };
-        let schedule = Schedule { order: order(plan, is_second), delay, silence, tail };
-        tracing::debug!(records = schedule.order.len(), ?silence, "serial run");
-        let plan = Arc::new(with_one_member(plan, is_second, &schedule));
-        let start = is_second.then_some(LATER);
-        Arc::new(run(&plan, 1 + u64::from(is_second), schedule, start, caches.clone()))
-    };
+    let trial =
+        |plan: &Plan, is_second: bool, (silence, tail): (Duration, _), caches: &StartCaches| {
+            // A backlog follows a time without input, which shows what timers write by themselves.
+            let delay = if silence == Duration::ZERO { TAIL } else { Duration::ZERO };
+            let mut order = order(plan, is_second);
+            if silence.is_zero() {
+                // Each part of the stories is a backlog of its own.
+                order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());
+            }
+            let schedule = Schedule { order, delay, silence, tail };
+            tracing::debug!(records = schedule.order.len(), ?silence, "serial run");
+            let plan = Arc::new(with_one_member(plan, is_second, &schedule));
+            let start = is_second.then_some(LATER);
+            Arc::new(run(&plan, 1 + u64::from(is_second), schedule, start, caches.clone()))
+        };
     let key = (training_plan(plan), is_slow);
     let training = TRAININGS.get(&key, || {
         let caches = StartCaches::wanted();
@@ -268,6 +274,15 @@ fn order(plan: &Plan, is_shuffled: bool) -> Vec<(String, u64)> {
         }
     }
     timed.sort_by_key(|it| it.0);
+    let mut earlier = BTreeSet::new();
+    let keeps_stories = timed.iter().all(|(_, (name, number))| {
+        earlier.insert((name, number));
+        plan.predecessors(name).all(|first| earlier.contains(&(first, number)))
+    });
+    // The parts of a story are shuffled alike only if their keys recur alike.
+    if is_shuffled && !keeps_stories {
+        return order(plan, false);
+    }
     timed.into_iter().map(|it| it.1).collect()
 }
 

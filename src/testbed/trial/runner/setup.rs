@@ -29,6 +29,9 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         (Arc::from(producer.as_str()), setup)
     });
     let programs = plan.producers.iter().filter(|(_, producer)| producer.is_program());
+    let follows = plan.producers.iter().filter_map(|(name, producer)| {
+        Some((name.as_str().into(), producer.follows.as_deref()?.into()))
+    });
     let callers = plan.callers.iter();
     let callers = callers.map(|(name, it)| (name.as_str().into(), of_hops(&it.via, &it.effect)));
     let inputs = plan.inputs.iter();
@@ -46,6 +49,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),
         callers: callers.chain(inputs).collect(),
         contracts: IndexMap::new(),
+        follows: follows.collect(),
         routine_steps: (0..plan.steps.len())
             .filter(|it| {
                 matches!(plan.steps[*it].action, Action::Note | Action::Send { with: None, .. })

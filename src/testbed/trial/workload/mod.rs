@@ -21,6 +21,7 @@ mod remainder;
 mod sending;
 mod serial;
 mod stall;
+mod stories;
 
 pub(crate) use actors::Actors;
 pub(crate) use audit::{Auditor, FinalState, audit_program};
@@ -28,4 +29,4 @@ pub(crate) use control::Control;
 pub use produce::keys_and_partitions;
 pub(crate) use programs::add_clients;
 pub(crate) use progress::{IDLE_TIMEOUT_KEY, Progress, is_harmless};
-pub(crate) use serial::{Pacer, Schedule};
+pub(crate) use serial::Schedule;

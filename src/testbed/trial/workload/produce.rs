@@ -36,7 +36,8 @@ pub(super) struct ProducerApp {
     pub recorder: ClientRecorder,
     pub control: Arc<Control>,
     /// Set in a serial run.
-    pub pacer: Option<Arc<super::Pacer>>,
+    pub pacer: Option<Arc<super::serial::Pacer>>,
+    pub stories: Option<Arc<super::stories::Stories>>,
     /// The number of the next record. It survives a crash, as the position of a durable input would, so a send with an
     /// unknown outcome is not repeated.
     pub next: AtomicU64,
@@ -60,7 +61,7 @@ struct Run {
     /// Number of transactions that the program has ended.
     ended: u64,
     backoff: Backoff,
-    /// When each record was first made, if the program resends records.
+    /// When each record was first made, if the program resends records or they are a part of a story.
     made_at: BTreeMap<u64, WallTime>,
 }
 
@@ -156,12 +157,19 @@ impl Run {
                 break;
             }
             self.wait_until(due).await?;
+            self.await_predecessors(number).await;
             app.next.store(number + 1, Ordering::Relaxed);
             self.send(number, 1).await?;
             self.after_send().await?;
             due = due.max(self.env.clock.now()) + sample(&app.plan.every, &mut self.rng);
         }
         Ok(())
+    }
+
+    async fn await_predecessors(&mut self, number: u64) {
+        let ProducerApp { stories: Some(stories), name, machines, .. } = &*self.app else { return };
+        let time = stories.wait(name, number, machines, &*self.env.clock).await;
+        self.made_at.insert(number, time);
     }
 
     async fn after_send(&mut self) -> Result<(), ClientError> {
@@ -276,9 +284,9 @@ impl Run {
     /// Makes a record. A resent one is the same as before, although the time has changed.
     fn record(&mut self, number: u64) -> Result<ProducerRecord, ClientError> {
         let ProducerApp { plan, topic, generator, .. } = &*self.app;
-        let mut now = self.env.clock.wall_time();
+        let now = self.made_at.get(&number).copied().unwrap_or(self.env.clock.wall_time());
         if plan.app.on_error == OnSendError::Resend {
-            now = *self.made_at.entry(number).or_insert(now);
+            self.made_at.insert(number, now);
         }
         // Loading has made every record once, so this fails only if a record depends on the time in order to be valid.
         let Generated { key, value, headers, timestamp } = generator
@@ -291,7 +299,7 @@ impl Run {
             key: key.map(Bytes::from),
             value: value.map(Bytes::from),
             headers: headers.collect(),
-            timestamp: timestamp.map(Timestamp),
+            timestamp: timestamp.or(plan.follows.as_ref().map(|_| now.0)).map(Timestamp),
         })
     }
 }

@@ -12,20 +12,23 @@ use retrial_wire::Written;
 use super::consume::{self, ConsumerApp, Reads};
 use super::produce::{self, ProducerApp};
 use super::{Actors, handle::Output, observe::ClientRecorder};
+use super::{Progress, Schedule, serial::Pacer, stories::Stories};
 
 /// Installs every simulated producer, member and reader of the plan on its machine, without starting it.
 ///
 /// # Errors
 /// Returns the settings that Kafka's clients reject. Scenario files and campaigns are validated beforehand.
 pub(crate) fn add_clients(
-    plan: &Plan,
+    plan: &Arc<Plan>,
     machines: &Machines,
     actors: &Actors,
     bootstrap: &[Address],
     written: &Arc<Written>,
     schemas: &SharedSchemas,
-    pacer: Option<Arc<super::Pacer>>,
+    (progress, schedule): (&Arc<Progress>, Option<Schedule>),
 ) -> Result<(), Vec<ConfigError>> {
+    let pacer = schedule.map(|schedule| Arc::new(Pacer::new(plan, schedule, progress)));
+    let stories = Stories::of(plan, progress);
     let policy = plan.historical_bugs.producer;
     for (name, producer) in plan.producers.iter().filter(|(_, plan)| !plan.is_program()) {
         let app = ProducerApp {
@@ -39,6 +42,7 @@ pub(crate) fn add_clients(
             recorder: ClientRecorder::new(machines.clone(), name.as_str().into()),
             control: actors.control(name),
             pacer: pacer.clone(),
+            stories: stories.clone(),
             next: AtomicU64::new(0),
             extras: AtomicU64::new(0),
             is_paced: plan.run.paced,

@@ -83,6 +83,14 @@ impl Pacer {
             .await;
             clock.sleep_until(clock.now() + HEAD_START + self.schedule.delay).await;
         }
+        let part = |turn: usize| self.plan.predecessors(&self.schedule.order[turn].0).count();
+        if self.schedule.silence.is_zero() && turn > 0 && part(turn) > part(turn - 1) {
+            let sent = clock.now();
+            let is_silent = |timelines: &Timelines, now| {
+                now >= timelines.work.last_output.max(sent) + HEAD_START
+            };
+            self.wait(clock, self.schedule.longest() / MAX_SILENCES, is_silent).await;
+        }
         Some(*number)
     }
 

@@ -44,6 +44,7 @@ impl Run {
                     }
                     _ => self.app.next.fetch_add(1, Relaxed),
                 };
+                self.await_predecessors(number).await;
                 self.send_one(&order, number, order.with.filter(|_| index == order.records / 2))
                     .await?;
                 self.after_send().await?;
