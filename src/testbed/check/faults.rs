@@ -1,10 +1,10 @@
 //! Turns a fault at a point into steps. They name roles and kinds of action, and never a member or a position in the history.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use retrial_plan::{
     Action, ChaosFault as Basic, End, EventName, GIVES_UP_WITHIN, Irregularity, Link, Links,
-    NodeRef, Party, ServiceKind, Span, Step, Trigger, Victim,
+    NodeRef, Party, ServiceKind, Span, SpanRange, Step, Trigger, Victim,
 };
 use retrial_trial::keys_and_partitions;
 
@@ -16,6 +16,11 @@ use crate::stage::{RECORDS, RESTART, Stage};
 const INTO_OUTAGE: Span = Span::from_millis(7_000);
 /// It outlasts `log.cleaner.backoff.ms`.
 const COMPACTION: Span = Span::from_millis(25_000);
+
+/// The records of each source in a handover: ten stories, so that some are in the partitions that move.
+pub(crate) const HANDED_OVER: u64 = 30;
+/// The time that a handover allows for a start or a rebalance, and again for the records after it.
+const SETTLES_WITHIN: Duration = Duration::from_secs(10);
 
 /// One fault at one point.
 #[derive(Clone, PartialEq, Debug)]
@@ -35,7 +40,7 @@ impl fmt::Display for Injection {
             _ if self.fault == Fault::Reject => {
                 write!(f, "{} ({})", self.fault, self.point.kind.what)
             }
-            _ if self.fault == Fault::IdleReset => {
+            _ if matches!(self.fault, Fault::IdleReset | Fault::Handover) => {
                 write!(f, "{} ({})", self.fault, self.point.kind.actor)
             }
             _ => write!(f, "{}{} ({})", self.fault, self.length, self.point),
@@ -66,7 +71,7 @@ impl Injection {
         };
         let is_input = fault.entry().dimension == Dimension::Input;
         let trigger = match after {
-            Some(step) if is_input || fault == Fault::IdleReset => {
+            Some(step) if is_input || matches!(fault, Fault::IdleReset | Fault::Handover) => {
                 Trigger::After { step: step.to_owned(), wait: Span::default() }
             }
             _ => Trigger::On {
@@ -270,6 +275,7 @@ impl Site<'_> {
             }
             Fault::Pause => self.at(Basic::Pause, own, self.lasts),
             Fault::Rebalance => self.at(Basic::Stop, other()?, RESTART),
+            Fault::Handover if has_other && self.stage.has_stories() => self.handover(),
             Fault::RollingDeploy => [
                 self.at(Basic::Stop, own, RESTART),
                 self.then(0, Basic::Stop, other()?, Span(3 * RESTART.0), RESTART),
@@ -280,6 +286,34 @@ impl Site<'_> {
             Fault::RebalanceInOutage => in_outage(Basic::Stop, other()?, Length::Timeouts)?,
             _ => return None,
         })
+    }
+
+    /// Lets the first member have all partitions, then only its share, and then all again. Each entity gets a record each time.
+    fn handover(&self) -> Vec<Step> {
+        let Stage { plan, session, .. } = self.stage;
+        let other = &plan.groups[&self.point.kind.actor].members[1];
+        // A program may exit without leaving its group.
+        let turn = Span(*session + 2 * SETTLES_WITHIN);
+        let leaves = |index, wait| self.then(index, Basic::Stop, named(other), wait, turn);
+        let sends = self.stage.sources().map(|source| {
+            let with = plan.producers.contains_key(source).then_some(Irregularity::Interleaved);
+            let every = with.map(|_| SpanRange { min: turn, max: turn, ..SpanRange::default() });
+            let send = Action::Send {
+                actor: source.clone(),
+                records: HANDED_OVER,
+                every,
+                with,
+                value: None,
+            };
+            step(None, self.after(Span(turn.0 - SETTLES_WITHIN)), send)
+        });
+        [
+            self.first(Action::Note),
+            leaves(0, Span::default()),
+            leaves(1, Span(2 * turn.0)),
+            sends.collect(),
+        ]
+        .concat()
     }
 
     fn peers(&self, fault: Fault) -> Option<Vec<Step>> {

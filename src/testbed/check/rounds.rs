@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use retrial_plan::{Action, End, EventName, GIVES_UP_WITHIN, Plan, Span, SpanRange, Step, Trigger};
 
-use crate::faults::{Injection, step, when};
+use crate::faults::{HANDED_OVER, Injection, step, when};
 use crate::space::{Dimension, Fault, Length, Load};
 use crate::stage::{MAX_LOAD, RECORDS, Stage, capacity};
 
@@ -118,6 +118,8 @@ impl Round {
         match self.load {
             // It could be deleted too. The fresh input follows anyway.
             _ if self.fault() == Some(Fault::Retention) => Vec::new(),
+            // Its steps send the input.
+            _ if self.fault() == Some(Fault::Handover) => Vec::new(),
             Load::Burst => vec![(stage.burst(), 0), (STRAGGLERS, 1_000)],
             Load::Trickle => vec![(stage.burst(), 500)],
             Load::Steady => vec![(MAX_LOAD, 300)],
@@ -157,6 +159,7 @@ impl Round {
     /// Returns the number of records of each source.
     pub fn records(&self, stage: &Stage) -> u64 {
         let late = self.late_input(stage).into_iter().map(|it| it.2);
+        let late = late.chain((self.fault() == Some(Fault::Handover)).then_some((HANDED_OVER, 0)));
         self.input(stage).into_iter().chain(late).map(|it| it.0).sum::<u64>() + stage.probe
     }
 

@@ -176,6 +176,7 @@ space! {
     Hang "hang" Peers Burst "a delayed response" { Timeouts: Route Append Commit, PollInterval: Work }
     RollingDeploy "deploy" Process Steady "a rolling deployment" { Own: Work }
     Rebalance "rebalance" Process Burst "a member that leaves and joins" { Own: Fetch }
+    Handover "handover" Process Burst "partitions that leave a member and return" { Own: Work }
     KillInOutage "kill-in-outage" Process Burst "SIGKILL during an outage" { Own: Peer Send }
     TerminateInOutage "terminate-in-outage" Process Burst "SIGTERM during an outage" { Own: Peer Send }
     RebalanceInOutage "rebalance-in-outage" Process Burst "a rebalance during an outage" { Own: Peer Send }

@@ -461,7 +461,15 @@ servers.db.kind = "postgres"
 producers.shop = { topic = "orders", records = 20, key = "k{i%7}", value = "{uuid} {i%2}" }
 groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.call = "POST http://api/charges" }"#,
     );
-    let stage = Stage::new(&paced(&plan, Serial::Brief).unwrap(), &options());
+    // Stories rule some faults out, and others in.
+    let mut stories = Plan::clone(&plan);
+    let shop = &mut stories.producers["shop"];
+    (shop.key, shop.samples) =
+        (Some(retrial_plan::TextTemplate("k{pass+1}".into())), vec![shop.value.clone(); 3]);
+    shop.value.0 = "{sample}".into();
+    let mut till = shop.clone();
+    (till.topic, till.follows) = ("invoices".into(), Some("shop".into()));
+    stories.producers.insert("till".into(), till);
     let point = |name, what: &str, peer: Option<&str>| {
         let kind = retrial_trial::ActKind { actor: "billing".into(), name, what: what.into() };
         Point { kind, peer: peer.map(Into::into), is_write: true, times: 1 }
@@ -472,11 +480,15 @@ groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.
     points.push(point(Requested, "POST search/_bulk", Some("search")));
     points.extend([Sent, Appended].map(|it| point(it, "invoices", None)));
     points.extend([Processed, Committing, OffsetsAccepted].map(|it| point(it, "", None)));
-    let rounds = singles(&stage, &points);
-    Fault::all()
-        .for_each(|fault| assert!(rounds.iter().any(|it| it.fault() == Some(fault)), "{fault}"));
-    for pack in packs(&stage, rounds, true) {
-        let plan = plan_of(&stage, &pack, false);
-        assert_eq!(*load(&to_toml(&plan)), plan);
+    let mut untried = Vec::from_iter(Fault::all());
+    for plan in [&*plan, &stories] {
+        let stage = Stage::new(&paced(plan, Serial::Brief).unwrap(), &options());
+        let rounds = singles(&stage, &points);
+        untried.retain(|fault| rounds.iter().all(|round| round.fault() != Some(*fault)));
+        for pack in packs(&stage, rounds, true) {
+            let plan = plan_of(&stage, &pack, false);
+            assert_eq!(*load(&to_toml(&plan)), plan);
+        }
     }
+    assert_eq!(untried, []);
 }

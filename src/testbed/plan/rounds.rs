@@ -34,6 +34,9 @@ pub enum Irregularity {
     Malformed,
     /// They come in addition, one in each partition in turn, and nothing is owed for them, because a step will delete them.
     Expiring,
+    /// The first record of each key is sent at once, after `every` the second of each, and so on. So all keys are in the middle
+    /// of their records in between.
+    Interleaved,
 }
 
 named!(Irregularity);

@@ -1,5 +1,6 @@
 //! Sends the records that `send` steps ask for.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use bytes::Bytes;
@@ -24,6 +25,10 @@ impl Run {
     /// Sends all that steps have asked for so far.
     pub(super) async fn send_ordered(&mut self) -> Result<(), ClientError> {
         while let Some(order) = self.app.machines.take_order(&self.app.name) {
+            if order.with == Some(Interleaved) {
+                self.send_interleaved(&order).await?;
+                continue;
+            }
             let hot = self.record(0)?.key;
             for index in 0..order.records {
                 if order.with == Some(Expiring) {
@@ -37,12 +42,8 @@ impl Run {
                 }
                 let number = match order.with {
                     Some(HotKey) => self.next_with_key(hot.as_ref())?,
-                    with if with == Some(Backlog)
-                        || self.app.next.load(Relaxed) >= self.app.plan.records =>
-                    {
-                        self.next_extra()
-                    }
-                    _ => self.app.next.fetch_add(1, Relaxed),
+                    Some(Backlog) => self.next_extra(),
+                    _ => self.next_number(),
                 };
                 self.await_predecessors(number).await;
                 self.send_one(&order, number, order.with.filter(|_| index == order.records / 2))
@@ -53,6 +54,34 @@ impl Run {
             }
         }
         Ok(())
+    }
+
+    async fn send_interleaved(&mut self, order: &Order) -> Result<(), ClientError> {
+        let (mut counts, mut waves) = (BTreeMap::<_, usize>::new(), BTreeMap::<_, Vec<_>>::new());
+        for _ in 0..order.records {
+            let number = self.next_number();
+            let count = counts.entry(self.record(number)?.key.ok_or(number)).or_default();
+            waves.entry(*count).or_default().push(number);
+            *count += 1;
+        }
+        let mut due = self.env.clock.now();
+        for wave in waves.into_values() {
+            self.wait_until(due).await?;
+            for number in wave {
+                self.await_predecessors(number).await;
+                self.send_one(order, number, None).await?;
+                self.after_send().await?;
+            }
+            due = due + sample(&order.every.unwrap_or(self.app.plan.every), &mut self.rng);
+        }
+        Ok(())
+    }
+
+    fn next_number(&self) -> u64 {
+        match self.app.next.load(Relaxed) < self.app.plan.records {
+            true => self.app.next.fetch_add(1, Relaxed),
+            false => self.next_extra(),
+        }
     }
 
     fn next_extra(&self) -> u64 {
@@ -92,7 +121,7 @@ impl Run {
                     self.send_unowed(order, with, partition as i32).await?;
                 }
             }
-            Some(Backlog | HotKey | Expiring) | None => {}
+            Some(Backlog | HotKey | Expiring | Interleaved) | None => {}
         }
         self.send_record(number, 1, record).await
     }
