@@ -142,10 +142,14 @@ def judge_entries(orders, owes, done, diverted, complete):
     owed = [entry for order in orders for entry in owes(order)]
     if unexpected := counts.keys() - set(owed):
         raise ValueError(f"no order owes {unexpected}")
+    # Each kind of effect has to be in order, and not only an order's first.
+    by_item = defaultdict(list)
+    for order, _, item in (entry.partition("/") for entry in done):
+        by_item[item].append(order)
     return {
         LOST: [entry for entry in owed if counts[entry] == 0],
         DUPLICATED: [entry for entry in owed if counts[entry] > 1],
-        REORDERED: overtaken(orders, [entry.partition("/")[0] for entry in done]),
+        REORDERED: [order for sequence in by_item.values() for order in overtaken(orders, sequence)],
     }
 
 

@@ -17,6 +17,10 @@ func outbox() {
 	for {
 		orders := poll(client)
 		for _, order := range orders {
+			// A crash loop would stop the relay too.
+			if len(order.Value) == 0 {
+				continue
+			}
 			check(os.WriteFile("row", invoice(order).Value, 0o644))
 			check(os.Rename("row", fmt.Sprintf("outbox/%06d_%s", order.Offset, order.Key)))
 		}
