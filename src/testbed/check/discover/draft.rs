@@ -76,6 +76,8 @@ pub(super) struct Guesses {
     pub status: Option<u16>,
     /// True if the times in the samples are set to the start of a trial.
     pub moves_times: bool,
+    /// True if samples that have an id in common keep it in common.
+    pub links: bool,
 }
 
 pub(super) struct Draft<'p> {
@@ -293,6 +295,12 @@ impl<'p> Draft<'p> {
         // What it does about a rejected record looks like work, such as a notification with the record's id.
         let errs = "the program prints an error for every sample, so a check may test only how it rejects them";
         all.extend(input.always_errs().then(|| of_input("without errors", errs, false)));
+        if let Some([first, later]) = input.unlinked().filter(|_| self.guesses.links) {
+            let why = format!(
+                "{first} and {later} belong together, but the samples are too many or the program accepts no copy of them"
+            );
+            all.push(of_input("as one story", &why, false));
+        }
         let rejected =
             input.chains.iter().enumerate().filter(|(index, _)| input.is_rejected(*index));
         all.extend(rejected.map(|(_, chain)| {
@@ -492,7 +500,8 @@ impl<'p> Draft<'p> {
             .map(|(it, depth)| project::read_all(Path::new(it), depth));
         let seeds = seeds.collect::<String>() + &self.program.setup.join("\n");
         let needs_order = self.program.needs_order;
-        self.input = Input::new(chains(&samples, &seeds, needs_order), needs_order);
+        self.input =
+            Input::new(chains(&samples, &seeds, needs_order, self.guesses.links), needs_order);
         true
     }
 }

@@ -166,7 +166,9 @@ fn unvaried(Draft { input, .. }: &Draft<'_>) -> Option<String> {
     let is_varied =
         |sample: &&Sample| sample.texts().any(|text| TextTemplate(text.clone()).is_varied());
     let why = match Vec::from_iter(fields).join(" or ") {
-        _ if input.templates().iter().flatten().all(is_varied) => return None,
+        _ if input.templates().iter().flat_map(|producer| &producer.samples).all(is_varied) => {
+            return None;
+        }
         fields if fields.is_empty() || !input.is_fixed() => {
             "a sample has nothing that looks like an id".to_owned()
         }
@@ -305,6 +307,9 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
             draft.input.best(index).map(|it| it.0.fields.join(", ")).filter(|it| !it.is_empty());
         let note = fields.map(|it| format!("Varied in {}: {it}", chain.origins()));
         notes.extend(note.filter(|it| !notes.contains(it)));
+        notes.extend(
+            chain.is_linked().then(|| format!("One story, in this order: {}", chain.origins())),
+        );
         if let Some((Variant { entity: Some(entity), samples, .. }, _)) = draft.input.best(index) {
             let origins = chain.origins();
             notes.push(match chain.samples.len() {
@@ -332,6 +337,23 @@ pub(super) fn gaps(draft: &Draft<'_>) -> Vec<String> {
         peers.lookups.iter().filter(|name| peers.handshakes.keys().all(|it| it.0 != **name));
     let mut gaps: Vec<_> = lookups.map(|it| format!("what it may send to {it} over UDP")).collect();
     gaps.extend(input.is_fixed().then(|| "more records than the samples (it accepts no copy with other ids, so pass more samples)".into()));
+    gaps.extend(
+        input.unlinked().map(|[first, later]| format!("{first} and {later} for the same entity")),
+    );
+    let is_single = |chain| {
+        input.best(chain).is_some_and(|(variant, _)| {
+            variant.samples.len() == 1 && variant.has_ids && !variant.fields.is_empty()
+        })
+    };
+    if !input.chains.is_empty()
+        && (0..input.chains.len()).all(is_single)
+        && draft.program.request.is_none()
+    {
+        gaps.push(
+            "a second record for one id (if the program has state, pass samples with the same key)"
+                .into(),
+        );
+    }
     gaps.extend(draft.narrowed.iter().map(|it| {
         format!("the partitions of {it} from {} on (it never reads them)", draft.topics[it].0)
     }));

@@ -4,7 +4,8 @@
 //!    database is started when the program connects to it.
 //! 2. If it does no work, or prints errors, the project's migrations, the other framing of records, current times in them, and
 //!    the status 201 are tried.
-//! 3. It runs with two members while each of its peers fails, which shows its dead-letter topics and fallbacks.
+//! 3. If samples of different topics have met in the program, they are tried as one story.
+//! 4. It runs with two members while each of its peers fails, which shows its dead-letter topics and fallbacks.
 //!
 //! What counts as its work is not discovered: its contract is proposed from serial runs. `RETRIAL_LOG=retrial_check=trace` prints the scenario
 //! and the program's output for each trial.
@@ -50,6 +51,8 @@ use crate::stage::{Serial, base_plan, economise, paced};
 
 /// The most trials of a discovery.
 const MAX_TRIALS: usize = 20;
+/// The most producers whose records fit into a serial run.
+const MAX_PRODUCERS: usize = 8;
 /// The second of the first probe, unless the program turns out to start later.
 const FIRST_PROBE: u64 = 30;
 
@@ -114,6 +117,7 @@ struct Search<'s> {
 impl Search<'_> {
     fn complete(&mut self) -> Result<(), Problem> {
         let trial = self.make_work()?;
+        self.link_samples()?;
         let unused = explain::unused_responses(&self.draft, &trial);
         self.draft.notes.extend(unused);
         let Some(group) = self.draft.group.clone() else {
@@ -137,6 +141,25 @@ impl Search<'_> {
             self.draft.alone = Some("it keeps an aggregate on its own disk");
         }
         load(&self.draft, Purpose::Check).map(drop)
+    }
+
+    /// Makes one story of the samples that have met in the program, unless it accepts no copy of that.
+    fn link_samples(&mut self) -> Result<(), Problem> {
+        let draft = &mut self.draft;
+        if !draft.input.needs_links() {
+            return Ok(());
+        }
+        let before = (std::mem::take(&mut draft.input), draft.groups.clone(), draft.group.clone());
+        draft.guesses.links = true;
+        draft.choose_samples();
+        let is_usable = draft.input.templates().len() <= MAX_PRODUCERS && self.probe()?.1.is_none();
+        let draft = &mut self.draft;
+        let mut linked =
+            draft.input.chains.iter().enumerate().filter(|(_, chain)| chain.is_linked());
+        if !is_usable || linked.any(|(index, _)| draft.input.is_rejected(index)) {
+            (draft.input, draft.groups, draft.group) = before;
+        }
+        Ok(())
     }
 
     /// Runs the program until it works on its input, and returns the last trial.

@@ -10,6 +10,7 @@ use retrial_trial::Protocol;
 
 use super::draft::{Draft, HOST};
 use super::peers::{Address, Peer};
+use super::probes::Templates;
 use super::samples::{LITERAL_BRACE, Sample};
 use crate::faults::step;
 use crate::stage::BACKOFF;
@@ -53,6 +54,8 @@ struct Source<'s> {
     start: u64,
     count: u64,
     every: SpanRange,
+    /// See [`Templates::follows`].
+    follows: bool,
 }
 
 /// Returns the plan, with references in place of the values of variables. Its files have not been read.
@@ -318,7 +321,8 @@ impl Builder<'_> {
         let all = |start, count: Option<u64>, every| -> Vec<Source<'_>> {
             let sources = input.templates().into_iter();
             sources
-                .map(|samples| Source {
+                .map(|Templates { samples, follows }| Source {
+                    follows,
                     start,
                     count: count.unwrap_or(samples.len() as u64),
                     every,
@@ -338,6 +342,7 @@ impl Builder<'_> {
                         start: own[0].at,
                         count: own.len() as u64,
                         every: millis(gap, gap),
+                        follows: false,
                     }
                 });
                 sources.collect()
@@ -362,7 +367,11 @@ impl Builder<'_> {
         }
     }
 
-    fn source(&mut self, name: String, Source { samples, start, count, every }: Source<'_>) {
+    fn source(
+        &mut self,
+        name: String,
+        Source { samples, start, count, every, follows }: Source<'_>,
+    ) {
         let (program, mut first, start) =
             (self.draft.program, samples[0].clone(), Start::At(seconds(start)));
         let mut lines = Vec::new();
@@ -423,6 +432,7 @@ impl Builder<'_> {
             value: TextTemplate(first.value),
             value_format,
             samples: lines,
+            follows: self.plan.producers.keys().next_back().filter(|_| follows).cloned(),
             headers,
             // In one partition, a record that blocks the program blocks all later ones.
             partition: matches!(self.purpose, Purpose::Probes(_)).then_some(0),

@@ -49,9 +49,18 @@ pub(super) struct Effects {
     numbers: SortedMap<(usize, Arc<str>, Arc<str>), Arc<str>>,
     /// Whether it has only removed entries, by the index of the sample and the destination.
     removes: SortedMap<(usize, Arc<str>), bool>,
+    /// The entries that it has written, by destination and key.
+    entries: SortedSet<(Arc<str>, Arc<str>)>,
     /// The first line that reports an error.
     pub error: Option<String>,
     pub has_failed: bool,
+}
+
+/// What one producer sends.
+pub(super) struct Templates<'s> {
+    pub samples: Vec<&'s Sample>,
+    /// True if it continues the story of the producer before it.
+    pub follows: bool,
 }
 
 /// The samples, and what is known about their variants.
@@ -190,7 +199,14 @@ impl Input {
             let samples = id.1.map_or(&chain.samples, |it| &chain.variants[it].samples);
             for (step, sample) in samples.iter().enumerate() {
                 let probe = Probe { id, step, at: 0, sample: sample.clone() };
-                match producers.iter_mut().find(|it| it[0].sample.has_layout_of(sample)) {
+                // Each sample of a linked chain has its own, so that the turns keep their order.
+                let place = |probe: &Probe| {
+                    self.chains[probe.id.0].is_linked().then_some((probe.id.0, probe.step))
+                };
+                let fits = |first: &Probe| {
+                    first.sample.has_layout_of(sample) && place(first) == place(&probe)
+                };
+                match producers.iter_mut().find(|probes| fits(&probes[0])) {
                     Some(producer) => producer.push(probe),
                     None => producers.push(vec![probe]),
                 }
@@ -261,6 +277,9 @@ impl Input {
                 effects.words.extend(new.map(|it| (output.destination.clone(), it)));
                 if is_work {
                     effects.work.insert(output.destination.clone());
+                    effects.entries.extend(
+                        output.change.key().map(|key| (output.destination.clone(), key.clone())),
+                    );
                     let (chain, variant) = probes[index].id;
                     let has_id = !named.is_empty()
                         || (variant.is_none() && ids[chain].iter().any(|it| has_word(output, it)));
@@ -382,6 +401,39 @@ impl Input {
             .map(|(id, it)| (&self.chains[id.0].samples[0], it))
     }
 
+    /// True if related chains have met in the program: their originals write one entry, or one causes what its copy with other
+    /// ids does not.
+    pub fn needs_links(&self) -> bool {
+        let pairs =
+            (0..self.chains.len()).flat_map(|later| (0..later).map(move |first| [first, later]));
+        pairs.filter(|[first, later]| self.chains[*first].relates_to(&self.chains[*later])).any(
+            |pair| {
+                let [Some(first), Some(later)] = pair.map(|chain| self.tried.get(&(chain, None)))
+                else {
+                    return false;
+                };
+                // The first variant has the most new ids.
+                let copy = self.tried.get(&(pair[1], Some(0))).filter(|copy| copy.follows(later));
+                first.entries.iter().any(|entry| later.entries.contains(entry))
+                    || copy.is_none_or(|copy| {
+                        later.work != copy.work
+                            || later.words.iter().any(|word| {
+                                later.work.contains(&word.0) && !copy.words.contains(word)
+                            })
+                            || later.numbers.keys().ne(copy.numbers.keys())
+                    })
+            },
+        )
+    }
+
+    /// Returns the origins of the first related chains.
+    pub fn unlinked(&self) -> Option<[String; 2]> {
+        self.chains.iter().enumerate().find_map(|(index, later)| {
+            let first = self.chains[..index].iter().find(|first| first.relates_to(later))?;
+            Some([first.origins(), later.origins()])
+        })
+    }
+
     /// Returns the number of chains that cause no work.
     pub fn idle(&self) -> usize {
         self.originals().filter(|(_, effects)| effects.work.is_empty()).count()
@@ -425,21 +477,27 @@ impl Input {
     }
 
     /// Returns the templates of each producer. Until any has been tried, they are the likeliest.
-    pub fn templates(&self) -> Vec<Vec<&Sample>> {
-        let chosen =
-            self.chains.iter().enumerate().filter_map(|(index, chain)| match self.is_fixed() {
+    pub fn templates(&self) -> Vec<Templates<'_>> {
+        let (mut producers, mut linked): (Vec<Templates<'_>>, _) = (Vec::new(), Vec::new());
+        for (index, chain) in self.chains.iter().enumerate() {
+            let chosen = match self.is_fixed() {
                 true => Some(&chain.samples),
                 false if self.tried.is_empty() => Some(&chain.variants[0].samples),
-                false => Some(&self.best(index)?.0.samples),
-            });
-        let mut producers: Vec<Vec<&Sample>> = Vec::new();
-        for sample in chosen.flatten() {
-            match producers.iter_mut().find(|it| it[0].has_layout_of(sample)) {
-                Some(producer) => producer.push(sample),
-                None => producers.push(vec![sample]),
+                false => self.best(index).map(|(variant, _)| &variant.samples),
+            };
+            for (step, sample) in chosen.into_iter().flatten().enumerate() {
+                let samples = vec![sample];
+                match producers
+                    .iter_mut()
+                    .find(|producer| producer.samples[0].has_layout_of(sample))
+                {
+                    _ if chain.is_linked() => linked.push(Templates { samples, follows: step > 0 }),
+                    Some(producer) => producer.samples.push(sample),
+                    None => producers.push(Templates { samples, follows: false }),
+                }
             }
         }
-        producers
+        linked.into_iter().chain(producers).collect()
     }
 }
 

@@ -7,6 +7,8 @@
 //! The last variant may be a *story*: further records about the entity that the key names, each with its own event ids. A single
 //! sample is repeated, and several are followed by the first again, as in save, delete, save.
 //!
+//! Samples of different topics that have an id in common can be *linked* into one chain, which is then a story itself.
+//!
 //! Texts are edited in place and never parsed, which keeps their layout and works for any textual format.
 
 use std::ops::Range;
@@ -41,7 +43,7 @@ const UNIQUE_NAMES: [&str; 11] = [
     "title",
 ];
 
-/// Samples with the same topic and key, in order, and the ways to vary them.
+/// Samples with the same topic and key or linked ones, in order, and the ways to vary them.
 pub(super) struct Chain {
     pub samples: Vec<Sample>,
     /// The likeliest to be accepted comes first. There is at least one.
@@ -57,6 +59,16 @@ impl Chain {
             .filter(|it| it[0].rank() <= 2)
             .map(|it| it[0].text.clone())
             .collect()
+    }
+
+    /// True if its samples need several producers.
+    pub fn is_linked(&self) -> bool {
+        is_linked(&self.samples)
+    }
+
+    /// True if the two are about one entity, and one producer cannot send both.
+    pub fn relates_to(&self, other: &Chain) -> bool {
+        self.samples.iter().any(|own| other.samples.iter().any(|other| are_related(own, other)))
     }
 
     pub fn origins(&self) -> String {
@@ -98,22 +110,44 @@ struct Word {
 #[derive(Default)]
 struct Ranges(SortedMap<(String, u32), u64>);
 
-/// Groups samples into chains. `seeds` is the text of the data that exists before the first record. With `needs_order`, the
-/// records of a story differ even if their only id is the key.
-pub(super) fn chains(samples: &[Sample], seeds: &str, needs_order: bool) -> Vec<Chain> {
-    let mut groups: Vec<Vec<Sample>> = Vec::new();
-    for sample in samples {
-        let follows =
-            |it: &Sample| it.has_layout_of(sample) && it.key.is_some() && it.key == sample.key;
-        match groups.iter_mut().find(|it| follows(&it[0])) {
-            Some(group) => group.push(sample.clone()),
-            None => groups.push(vec![sample.clone()]),
-        }
+fn is_linked(samples: &[Sample]) -> bool {
+    samples.iter().any(|sample| !sample.has_layout_of(&samples[0]))
+}
+
+/// True if two samples of different layouts have an id in common.
+fn are_related(one: &Sample, other: &Sample) -> bool {
+    !one.has_layout_of(other) && one.origin != other.origin && {
+        let (all, likely) = ids(&[one.clone(), other.clone()]);
+        all[..likely].iter().any(|id| id.iter().any(|word| word.at.0 != id[0].at.0))
     }
+}
+
+/// Groups samples into chains. `seeds` is the text of the data that exists before the first record. With `needs_order`, the
+/// records of a story differ even if their only id is the key. With `links`, related samples are one chain.
+pub(super) fn chains(
+    samples: &[Sample],
+    seeds: &str,
+    needs_order: bool,
+    links: bool,
+) -> Vec<Chain> {
+    let mut groups: Vec<Vec<usize>> = Vec::new();
+    for (index, sample) in samples.iter().enumerate() {
+        let continues = |earlier: &usize| {
+            let earlier = &samples[*earlier];
+            (earlier.has_layout_of(sample) && earlier.key.is_some() && earlier.key == sample.key)
+                || (links && are_related(earlier, sample))
+        };
+        let continued = groups.extract_if(.., |group| group.iter().any(continues));
+        let mut group = Vec::from_iter(continued.flatten().chain([index]));
+        group.sort_unstable();
+        groups.push(group);
+    }
+    groups.sort_unstable();
     let mut ranges = Ranges::default();
     groups
         .into_iter()
-        .map(|samples| {
+        .map(|group| {
+            let samples = Vec::from_iter(group.into_iter().map(|index| samples[index].clone()));
             let fixed = format!("{seeds}\n{}", decoded(&samples));
             Chain { variants: variants(&samples, &fixed, needs_order, &mut ranges), samples }
         })
@@ -204,7 +238,9 @@ fn variants(
     let (first, number) = (sets[0], sets.len() as u64);
     let is_key =
         |index: &&usize| ids[**index].iter().any(|word| word.at.1 == 1 && word.name == "key");
-    let Some(&entity) = first.0.iter().find(is_key) else { return all };
+    let Some(&entity) = first.0.iter().find(is_key).filter(|_| !is_linked(samples)) else {
+        return all;
+    };
     // Beside a key that is called `id`, other ids are attributes, such as the customer of an order.
     let is_event_id =
         |index: usize| index != entity && (ids[entity][0].rank() > 0 || ids[index][0].rank() == 0);
@@ -420,7 +456,7 @@ mod tests {
             key: Some((*key).into()),
             ..Sample::of_value(value)
         };
-        let all = chains(&samples.iter().map(sample).collect::<Vec<_>>(), seeds, false);
+        let all = chains(&samples.iter().map(sample).collect::<Vec<_>>(), seeds, false, false);
         all.iter()
             .flat_map(|it| &it.variants[0].samples)
             .map(|it| format!("{} {}", it.key.as_ref().unwrap(), it.value))
@@ -462,10 +498,42 @@ mod tests {
     }
 
     #[test]
+    fn a_sample_links_all_earlier_ones_that_it_refers_to() {
+        let samples = [
+            ("users", "id=USR-101"),
+            ("news", "id=ART-404"),
+            ("products", "id=SKU-202"),
+            ("orders", "user=USR-101 product=SKU-202"),
+        ];
+        let samples = samples.map(|(topic, value)| Sample {
+            origin: topic.into(),
+            topic: Some(topic.into()),
+            value: value.into(),
+            ..Sample::default()
+        });
+        assert_eq!(chains(&samples, "", false, false).len(), 4);
+        let linked = chains(&samples, "", false, true);
+        assert_eq!(
+            Vec::from_iter(linked.iter().map(Chain::origins)),
+            ["users and products and orders", "news"]
+        );
+        let story =
+            Vec::from_iter(linked[0].variants[0].samples.iter().map(|sample| &sample.value));
+        assert_eq!(
+            story,
+            [
+                "id=USR-{pass+2000}",
+                "id=SKU-{pass+2000}",
+                "user=USR-{pass+2000} product=SKU-{pass+2000}"
+            ]
+        );
+    }
+
+    #[test]
     fn a_story_keeps_its_key_and_tells_its_records_apart() {
         let story = |value: &str, needs_order| {
             let sample = Sample { key: Some("ACC-10482".into()), ..Sample::of_value(value) };
-            let mut variants = chains(&[sample], "", needs_order).remove(0).variants;
+            let mut variants = chains(&[sample], "", needs_order, false).remove(0).variants;
             let story = variants.pop().filter(|variant| variant.entity.is_some());
             Vec::from_iter(
                 story.into_iter().flat_map(|story| story.samples).map(|sample| sample.value),
