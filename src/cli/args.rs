@@ -163,9 +163,9 @@ pub(super) struct Check {
     #[arg(long, value_name = "FILE")]
     pub compose: Option<PathBuf>,
 
-    /// The program's service in that file [default: the one that is built from the current directory]
-    #[arg(long, value_name = "NAME")]
-    pub service: Option<String>,
+    /// The program's service in that file [default: the one that is built from the current directory]. Without PROGRAM, each of the services to check together [default: all that --compose builds]
+    #[arg(long, value_name = "NAME[=COMMAND]")]
+    pub service: Vec<retrial_check::Selection>,
 
     /// Read environment variables of the program from this file
     #[arg(long, value_name = "FILE")]
@@ -176,7 +176,7 @@ pub(super) struct Check {
     pub topic: Option<String>,
 
     /// The printed line that shows finished work, such as "charged {record}"
-    #[arg(long, value_name = "PATTERN")]
+    #[arg(long, value_name = "PATTERN", requires = "program")]
     pub line: Option<String>,
 
     /// Check nothing, and write what was discovered to this scenario file, with a proposed contract
@@ -270,6 +270,13 @@ pub(super) struct Check {
     /// Also write the results to this file as an interactive HTML page
     #[arg(long, value_name = "PAGE")]
     pub html: Option<PathBuf>,
+}
+
+impl Check {
+    /// True if it names programs, and no scenario.
+    pub fn discovers(&self) -> bool {
+        !self.program.is_empty() || !self.service.is_empty() || self.compose.is_some()
+    }
 }
 
 fn variable(text: &str) -> Result<(String, Option<String>), &'static str> {

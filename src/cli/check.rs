@@ -81,22 +81,20 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         limits.interrupt.finish();
     }
     discard_old_reports(args, streams)?;
-    let found = match (!args.program.is_empty())
-        .then(|| infer_scenario(args, &limits, streams))
-        .transpose()?
-    {
-        Some(None) => {
-            let outcome = Outcome::unstarted(
-                "program",
-                args.seed.unwrap_or(1),
-                &options(args, None, Vec::new()),
-            );
-            let session =
-                Session { args, limits: &limits, programs: Programs::here(), shard: None };
-            return session.conclude(&outcome, streams);
-        }
-        found => found.flatten(),
-    };
+    let found =
+        match args.discovers().then(|| infer_scenario(args, &limits, streams)).transpose()? {
+            Some(None) => {
+                let outcome = Outcome::unstarted(
+                    "program",
+                    args.seed.unwrap_or(1),
+                    &options(args, None, Vec::new()),
+                );
+                let session =
+                    Session { args, limits: &limits, programs: Programs::here(), shard: None };
+                return session.conclude(&outcome, streams);
+            }
+            found => found.flatten(),
+        };
     let (plan, accepted, text) = plan(args, found.as_ref(), streams)?;
     if !plan.is_repeatable() {
         bail!("this command needs a deterministic trial: no real time and no real server");
@@ -318,7 +316,7 @@ fn infer_scenario(
         credentials,
         env_files: args.env_file.clone(),
         compose: args.compose.clone(),
-        service: args.service.clone(),
+        services: args.service.clone(),
         setup: args.setup.clone(),
         migrations: args.migrations.clone(),
         samples: samples(args, &headers, &mut tombstones)?,

@@ -21,7 +21,7 @@ pub(super) fn write(
 ) -> anyhow::Result<Exit> {
     let proposed = proposal(plan, options, streams);
     let plan = proposed.as_ref().unwrap_or(plan);
-    save(file, &(with_contracts(&found.text, plan) + &expectations(plan, &options.required)))?;
+    save(file, &(with_contracts(&found.text, plan) + &expectations(plan, options)))?;
     let width = streams.layout().width;
     let untested = plan.contract.values().flat_map(|contract| &contract.untested);
     for gap in

@@ -66,8 +66,7 @@ fn dispatch<A: Into<OsString> + Clone>(
         Err(error) => return report_error(&error, &mut streams),
     };
     // These start programs before they have a plan.
-    let discovers =
-        matches!(&args.subcommand, Subcommands::Check(check) if !check.program.is_empty());
+    let discovers = matches!(&args.subcommand, Subcommands::Check(check) if check.discovers());
     if (discovers || streams.consent.simulates_apache_kafka())
         && let Err(error) = retrial_trial::check_host()
     {

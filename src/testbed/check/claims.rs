@@ -5,11 +5,12 @@ use std::{cell::OnceCell, str::FromStr};
 use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 pub(crate) use retrial_harness::report::Symptom;
 use retrial_harness::report::{Column, Status};
-use retrial_history::{Deviation, Question, Setup};
+use retrial_history::{Deviation, Question};
 use retrial_hunt::{Anomaly, Find};
 use retrial_model::Model;
 use retrial_plan::{
     Cause, Expectation, ExpectedVerdict, Guarantee, Level, Plan, StateExpectation, Subject,
+    matches_pattern,
 };
 use retrial_report::advice;
 
@@ -151,12 +152,16 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
 
 /// Returns each of these claims on effects once more for each judged output. They are required only if the contract asks for
 /// more than the claim on all outputs.
-pub(crate) fn for_each_output(claims: &[Claim], plan: &Plan, setup: &Setup) -> Vec<Claim> {
+pub(crate) fn for_each_output<'o>(
+    claims: &[Claim],
+    plan: &Plan,
+    outputs: impl Fn(&str) -> Vec<&'o str>,
+) -> Vec<Claim> {
     let on_effects = claims
         .iter()
         .filter(|it| matches!(it.symptom, Symptom::Loss | Symptom::Duplicate | Symptom::Reorder));
     let all = on_effects.flat_map(|claim| {
-        setup.judged_outputs(&claim.of).into_iter().map(move |name| {
+        outputs(&claim.of).into_iter().map(move |name| {
             let level = plan.contract.get(&claim.of).and_then(|it| it.level_of(name));
             let is_required = claim.symptom == Symptom::Duplicate
                 && !claim.is_required
@@ -169,6 +174,33 @@ pub(crate) fn for_each_output(claims: &[Claim], plan: &Plan, setup: &Setup) -> V
         })
     });
     all.collect()
+}
+
+/// Lets a topic between two services have duplicates if `--output` asks only at-least-once of it, although `--expect` forbids
+/// them. The requirement moves to each other output of its writer. `claims` must have those of single outputs.
+pub(crate) fn relax_hops(claims: &mut [Claim], plan: &Plan, levels: &[(String, Option<Level>)]) {
+    let is_hop = |claim: &Claim| {
+        claim.output().is_some_and(|output| {
+            let level = levels.iter().rfind(|(pattern, _)| matches_pattern(pattern, output));
+            let others = plan
+                .groups
+                .iter()
+                .filter(|(name, _)| **name != claim.of && plan.has_contract(name));
+            let mut read = others.flat_map(|(_, group)| plan.inputs_of(group));
+            level.is_some_and(|(_, level)| *level == Some(Level::AtLeastOnce))
+                && read.any(|topic| output == format!("topic {topic}"))
+        })
+    };
+    let wholes = claims.iter().filter(|claim| {
+        claim.symptom == Symptom::Duplicate && claim.is_required && claim.output().is_none()
+    });
+    let relaxed =
+        wholes.filter(|whole| claims.iter().any(|part| whole.covers(part) && is_hop(part)));
+    for whole in Vec::from_iter(relaxed.cloned()) {
+        for part in claims.iter_mut().filter(|part| whole.covers(part)) {
+            part.is_required = part.output().is_some() && !is_hop(part);
+        }
+    }
 }
 
 /// Makes an expectation of the scenario a required claim, unless it describes the scenario's own faults.

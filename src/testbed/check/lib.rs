@@ -51,7 +51,7 @@ mod topology;
 
 pub use claims::Semantics;
 pub use contracts::propose;
-pub use discover::{Discovered, Program, Request, Response, Sample, discover};
+pub use discover::{Discovered, Program, Request, Response, Sample, Selection, discover};
 pub use error::CheckError;
 pub use expectations::expectations;
 pub use merge::merge;

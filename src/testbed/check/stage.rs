@@ -8,7 +8,7 @@ use retrial_plan::{End, Expectation, Guarantee, Plan, Span, Start, TextTemplate,
 use retrial_trial::{TRAINING_RECORDS, keys_and_partitions, setup_of, without_faults};
 use retrial_types::SortedSet;
 
-use crate::claims::{Claim, Symptom, claims, for_each_output, is_under_test};
+use crate::claims::{Claim, Symptom, claims, for_each_output, is_under_test, relax_hops};
 use crate::error::CheckError;
 use crate::options::Options;
 use crate::outputs::is_internal;
@@ -64,7 +64,8 @@ impl Stage {
     pub fn new(plan: &Plan, options: &Options) -> Stage {
         let mut claims = claims(plan, &options.required, options.malformed.is_some());
         let setup = setup_of(&base_plan(plan, &claims));
-        claims.extend(for_each_output(&claims, plan, &setup));
+        claims.extend(for_each_output(&claims, plan, |of| setup.judged_outputs(of)));
+        relax_hops(&mut claims, plan, &options.outputs);
         let (probe, unreached) = probe(plan);
         let (plan, malformed) = (base_plan(plan, &claims), options.malformed.clone());
         Stage {

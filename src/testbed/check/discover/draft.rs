@@ -17,11 +17,9 @@ use super::peers::{Peer, Peers};
 use super::probes::{Input, SECOND};
 use super::project::{self, Compose};
 use super::samples::{Request, Response, Sample};
+use super::services::{self, HOST, Selection, Service, names};
 use super::variants::chains;
 use crate::outputs::is_internal;
-
-/// The name of the program's machine until its group is known. No group id has it by chance.
-pub(super) const HOST: &str = "retrial-host";
 
 /// Each further sample makes discovery and the serial runs longer.
 const MAX_SAMPLES: usize = 20;
@@ -34,6 +32,7 @@ const HEAD_START: u64 = 3;
 #[derive(Clone, Debug, Default)]
 #[allow(missing_docs)]
 pub struct Program {
+    /// Empty if `services` or the Compose file has the programs.
     pub command: Command,
     /// The names of `--env`.
     pub env: Vec<String>,
@@ -43,7 +42,7 @@ pub struct Program {
     pub credentials: Vec<(String, String)>,
     pub env_files: Vec<PathBuf>,
     pub compose: Option<PathBuf>,
-    pub service: Option<String>,
+    pub services: Vec<Selection>,
     pub setup: Vec<String>,
     pub migrations: Vec<String>,
     pub samples: Vec<Sample>,
@@ -82,9 +81,8 @@ pub(super) struct Guesses {
 
 pub(super) struct Draft<'p> {
     pub program: &'p Program,
-    pub env: Environment,
-    /// The same, as the scenario has it: with references.
-    pub written_env: Environment,
+    /// At least one. The first gets the request, if there is one.
+    pub services: Vec<Service>,
     /// The formats of keys and of values, each with its topic unless it is for all.
     pub formats: [Vec<(Option<String>, Format)>; 2],
     pub compose: Compose,
@@ -92,18 +90,10 @@ pub(super) struct Draft<'p> {
     pub guesses: Guesses,
     /// The number of partitions of each topic, and whether it is compacted.
     pub topics: SortedMap<String, (u32, bool)>,
-    /// Those to which the program has sent records.
-    pub written: SortedSet<String>,
     /// Those of which the program reads only the first partitions.
     pub narrowed: Vec<String>,
     /// Further topics that exist until the scenario is final, if the program lists all.
     pub guessed_topics: Option<Vec<String>>,
-    /// The topics that each group of the program reads. A consumer without a group id has the empty one.
-    pub groups: SortedMap<String, SortedSet<String>>,
-    /// The one that is checked.
-    pub group: Option<String>,
-    /// Why it has only one member.
-    pub alone: Option<&'static str>,
     pub input: Input,
     /// When the program is ready for input, in seconds.
     pub ready: u64,
@@ -115,9 +105,6 @@ impl<'p> Draft<'p> {
     /// Reads the project's files.
     pub fn new(program: &'p Program) -> Result<Self, String> {
         let (mut given, mut notes) = (Environment::new(), Vec::new());
-        let names = |env: &Environment| {
-            retrial_plan::shortened(&env.keys().cloned().collect::<Vec<_>>().join(", "), 200)
-        };
         for file in &program.env_files {
             let env = Variables::references(file)?;
             notes.push(format!("From {}: {}", file.display(), names(&env)));
@@ -130,35 +117,22 @@ impl<'p> Draft<'p> {
             .clone()
             .or_else(project::find_compose)
             .filter(|it| it != Path::new("none"));
-        let compose = match file
-            .map(|it| Compose::read(&it, program.service.as_deref(), &given, &mut values))
-        {
-            None if program.service.is_some() => {
-                return Err("--service needs a Compose file: name it with --compose".into());
-            }
-            Some(Err(why)) if program.compose.is_none() && program.service.is_none() => {
+        let compose = match file.map(|it| Compose::read(&it, &given, &mut values)) {
+            Some(Err(why)) if program.compose.is_none() && program.services.is_empty() => {
                 notes.push(format!("Not used: {why}"));
                 Compose::default()
             }
             compose => compose.transpose()?.unwrap_or_default(),
         };
-        let mut env = Environment::new();
-        // Otherwise npm calls its registry.
-        if Path::new("package.json").exists() && program.command[0] != "node" {
-            env.insert("npm_config_update_notifier".into(), "false".into());
+        let mut selected = services::select(&program.command, &program.services, &compose)?;
+        let called = program.request.as_ref().map(|request| &request.call.service);
+        selected.sort_by_key(|(name, ..)| Some(name) != called);
+        let services = services::prepare(selected, &compose, &given, &mut values, &mut notes)?;
+        let has_topics = !program.samples.is_empty()
+            && program.samples.iter().all(|sample| sample.topic.is_some());
+        if services.len() > 1 && !has_topics && program.topic.is_none() {
+            return Err("several services need samples that name their topic (--records), or --topic, or --request".into());
         }
-        if let Some((service, own)) = compose.own.as_ref().filter(|it| !it.1.is_empty()) {
-            notes.push(format!("From {}, service {service}: {}", compose.file, names(own)));
-            env.extend(own.clone());
-        } else if compose.own.is_none() && !compose.built.is_empty() {
-            let Compose { file, built, .. } = &compose;
-            notes.push(format!(
-                "No variables from {file}: --service selects one of {}",
-                built.join(", ")
-            ));
-        }
-        env.extend(given);
-        let (env, written_env) = (values.values(&env), env);
         if let Some(missing) = program.migrations.iter().find(|it| !Path::new(it).exists()) {
             return Err(format!("--migrations {missing}: there is no such file or directory"));
         }
@@ -169,22 +143,20 @@ impl<'p> Draft<'p> {
             .chain(&program.topic)
             .filter(|it| !it.is_empty());
         let is_framed = program.value_formats.iter().any(|it| it.ends_with(".avsc"));
-        let has_tls = env.values().any(|it| it.contains("{ca}") || it.contains("{truststore}"));
+        let has_tls = services
+            .iter()
+            .flat_map(|service| service.env.values())
+            .any(|it| it.contains("{ca}") || it.contains("{truststore}"));
         let mut draft = Draft {
             program,
-            env,
-            written_env,
+            services,
             formats: [formats(&program.key_formats)?, formats(&program.value_formats)?],
             compose,
             peers: Peers { has_tls, ..Peers::default() },
             guesses: Guesses { is_framed, ..Guesses::default() },
             topics: topics.map(|it| (it.clone(), (3, false))).collect(),
-            groups: SortedMap::new(),
             guessed_topics: None,
-            written: SortedSet::new(),
             narrowed: Vec::new(),
-            group: None,
-            alone: None,
             input: Input::default(),
             ready: 0,
             notes,
@@ -196,15 +168,36 @@ impl<'p> Draft<'p> {
     /// Returns the name and the value of all that the scenario may refer to.
     pub fn referenced(&self) -> Vec<(String, String)> {
         let mut variables = Variables::new(&self.program.variables);
-        for env in self.compose.servers.iter().map(|it| &it.env).chain([&self.written_env]) {
+        for env in self
+            .compose
+            .servers
+            .iter()
+            .map(|it| &it.env)
+            .chain(self.services.iter().map(|service| &service.written_env))
+        {
             variables.values(env);
         }
         variables.used.into_iter().chain(self.program.variables.clone()).collect()
     }
 
-    /// Returns the name of the scenario, which is that of the program in it.
+    /// Returns the name of the scenario, which is that of its first program.
     pub fn name(&self) -> String {
-        self.group.clone().filter(|it| !it.is_empty()).unwrap_or_else(|| "program".into())
+        self.services[0].name()
+    }
+
+    /// True if some program is checked as a group.
+    pub fn has_group(&self) -> bool {
+        self.services.iter().any(|service| service.group.is_some())
+    }
+
+    /// Returns the groups of all programs, with their topics.
+    pub fn groups(&self) -> impl Iterator<Item = (&String, &SortedSet<String>)> {
+        self.services.iter().flat_map(|service| service.groups.iter())
+    }
+
+    /// Returns the values of the variables of all programs.
+    pub fn settings(&self) -> impl Iterator<Item = &String> {
+        self.services.iter().flat_map(|service| service.env.values())
     }
 
     pub fn supplied(&self, is_final: bool) -> Vec<Peer<'_>> {
@@ -256,6 +249,13 @@ impl<'p> Draft<'p> {
                 .waive
                 .insert(peer(&format!("{}:*", checked.name)), "its port is only checked".into());
         }
+        for (host, port) in self.peers.speaking(Protocol::Service(ServiceKind::Http)) {
+            if self.services.len() > 1 && self.services.iter().any(|service| service.label == *host)
+            {
+                let why = "a simulated service responds in place of the real one";
+                contract.untested.insert(peer(&format!("{host}:{port}")), why.into());
+            }
+        }
         for (what, why, is_chosen) in self.left_out() {
             match is_chosen {
                 true => contract.waive.insert(what, "--topic selects another".into()),
@@ -263,7 +263,10 @@ impl<'p> Draft<'p> {
             };
         }
         for (pattern, level) in &self.program.outputs {
-            contract.set_level(pattern, *level);
+            // Only the serial runs show which of several programs has an output.
+            if level.is_none() || self.services.len() == 1 {
+                contract.set_level(pattern, *level);
+            }
             contract.untested.retain(|name, _| level.is_some() || !matches_pattern(pattern, name));
         }
         contract
@@ -272,7 +275,7 @@ impl<'p> Draft<'p> {
     /// Returns the samples, topics and groups that the scenario does not test, each with the reason, and whether `--topic`
     /// excludes it.
     fn left_out(&self) -> Vec<(String, String, bool)> {
-        let Draft { input, program, groups, .. } = self;
+        let Draft { input, program, services, .. } = self;
         let of_input = |name: &str, why: &str, is_chosen| {
             (Untested::Input(name).to_string(), why.to_owned(), is_chosen)
         };
@@ -306,19 +309,22 @@ impl<'p> Draft<'p> {
         all.extend(rejected.map(|(_, chain)| {
             of_input(&chain.origins(), "the program accepts no copy of it with other ids", false)
         }));
-        let Some(own) = self.group.as_ref().and_then(|group| groups.get(group)) else { return all };
+        let own: SortedSet<_> = services.iter().flat_map(Service::inputs).cloned().collect();
+        if own.is_empty() {
+            return all;
+        }
         let is_excluded =
             |topic: &String| program.topic.as_ref().is_some_and(|wanted| wanted != topic);
         all.extend(
             own.iter().filter(|topic| is_excluded(topic)).map(|topic| of_input(topic, "", true)),
         );
         for topic in self.topics.keys().filter(|topic| !own.contains(*topic)) {
-            match groups.iter().find(|(_, topics)| topics.contains(topic)) {
+            match self.groups().find(|(_, topics)| topics.contains(topic)) {
                 // The work of a group that reads what the program writes is among the outputs of the first record.
-                Some(_) if self.written.contains(topic) => {}
+                Some(_) if services.iter().any(|service| service.written.contains(topic)) => {}
                 Some((group, _)) => {
                     let why = format!(
-                        "one group is checked at a time, and --topic {topic} selects this one"
+                        "it reads {topic}, and needs a group id and a sample with that topic in --records"
                     );
                     all.push((Untested::Group(group).to_string(), why, is_excluded(topic)));
                 }
@@ -360,30 +366,35 @@ impl<'p> Draft<'p> {
     /// Adds the topics and the groups that the program has used in a trial.
     pub fn learn_kafka(&mut self, trial: &Trial, asked: &Observations) {
         if asked.lists_topics && self.guessed_topics.is_none() {
-            let settings: String =
-                self.env.iter().map(|(name, it)| format!("{name}={it}\n")).collect();
+            let settings = self.services.iter().flat_map(|Service { env, command, .. }| {
+                env.iter().map(|(name, value)| format!("{name}={value}")).chain([command.join(" ")])
+            });
             self.guessed_topics =
-                Some(super::topics::mentioned(&(settings + &self.program.command.join(" "))));
+                Some(super::topics::mentioned(&Vec::from_iter(settings).join("\n")));
         }
         let mut used: SortedSet<&str> = asked.unknown_topics.iter().map(|it| &**it).collect();
         for event in
             trial.history.events.iter().filter(|it| trial.plan.runs_program(machine_of(&it.node)))
         {
+            let machine = machine_of(&event.node);
+            let name = trial.plan.group_of(machine).map_or(machine, |(name, _)| name);
+            let is_own = |service: &&mut Service| service.machine == name || service.name() == name;
+            let Some(service) = self.services.iter_mut().find(is_own) else { continue };
             if let Some(ProgramEvent::Sent { topic, .. }) = event.kind.program() {
                 used.insert(topic);
-                self.written.insert(topic.to_string());
+                service.written.insert(topic.to_string());
             }
             let partitions = match event.kind.client() {
                 Some(ClientEvent::Joined { partitions, .. }) => &partitions[..],
                 Some(ClientEvent::PositionSet { partition, .. }) => std::slice::from_ref(partition),
                 _ => continue,
             };
-            let own = trial.plan.group_of(&event.node).and(self.group.as_deref());
+            let own = trial.plan.group_of(&event.node).and(service.group.as_deref());
             let group = extra_name(&event.node).or(own).unwrap_or_default();
             for topic in partitions.iter().map(|it| it.topic.as_str()).filter(|it| !is_internal(it))
             {
                 used.insert(topic);
-                self.groups.entry(group.to_owned()).or_default().insert(topic.to_owned());
+                service.groups.entry(group.to_owned()).or_default().insert(topic.to_owned());
             }
         }
         for (name, topic) in &trial.history.setup.topics {
@@ -418,6 +429,9 @@ impl<'p> Draft<'p> {
     pub fn learn_start(&mut self, trial: &Trial) {
         let mut waiting: SortedSet<&str> =
             self.input.chains.iter().filter_map(|it| it.samples[0].topic.as_deref()).collect();
+        let piped =
+            self.services.iter().filter(|_| self.services.len() > 1).flat_map(Service::inputs);
+        waiting.extend(piped.map(String::as_str));
         for event in &trial.history.events {
             let is_new = match (event.kind.client(), event.kind.program()) {
                 (Some(ClientEvent::PositionSet { partition, .. }), _) => {
@@ -437,29 +451,36 @@ impl<'p> Draft<'p> {
     /// True if the owner's samples, or made-up ones, are for this topic.
     pub fn is_input(&self, topic: &str) -> bool {
         let Program { samples, topic: wanted, .. } = self.program;
-        let is_only = self.groups.values().flatten().all(|it| it == topic);
+        let is_only = self.groups().flat_map(|(_, topics)| topics).all(|it| it == topic);
         let takes_any = wanted.is_some() || is_only || !is_retry(topic);
         wanted.as_ref().is_none_or(|it| it == topic)
             && (samples.iter().any(|it| it.topic.as_ref().map_or(takes_any, |it| it == topic))
                 || (samples.is_empty() && takes_any))
     }
 
-    /// Chooses the group that reads the most input, and its samples. Returns true if there are any that have not been sent.
+    /// Chooses the groups that get samples or the outputs of another program, and returns the topics of those.
+    fn choose_groups(&mut self) -> SortedSet<String> {
+        let mut services = self.services.clone();
+        for service in services.iter_mut().skip(usize::from(self.program.request.is_some())) {
+            let others = self.services.iter().filter(|other| other.label != service.label);
+            let piped = Vec::from_iter(others.flat_map(|other| &other.written));
+            // A sample without a topic hardly fits two groups.
+            let is_named = |topic: &String| {
+                self.program.samples.iter().any(|sample| sample.topic.as_ref() == Some(topic))
+            };
+            service.choose_groups(
+                |topic| piped.contains(&topic) || self.is_input(topic),
+                |topic| piped.contains(&topic) || (self.is_input(topic) && is_named(topic)),
+            );
+        }
+        self.services = services;
+        self.services.iter().flat_map(Service::inputs).cloned().collect()
+    }
+
+    /// Chooses the groups and their samples. Returns true if there are any that have not been sent.
     pub fn choose_samples(&mut self) -> bool {
-        let inputs = |topics: &SortedSet<String>| {
-            topics.iter().filter(|it| self.is_input(it)).cloned().collect::<Vec<_>>()
-        };
-        let groups = self
-            .groups
-            .iter()
-            .rev()
-            .map(|(name, it)| (name, inputs(it)))
-            .filter(|it| !it.1.is_empty() && self.program.request.is_none());
-        let (group, topics) = groups
-            .max_by_key(|(name, it)| (!name.is_empty(), it.len()))
-            .map(|(name, it)| (name.clone(), it))
-            .unzip();
-        self.group = group;
+        let topics = Some(Vec::from_iter(self.choose_groups()))
+            .filter(|topics| !topics.is_empty() && self.program.request.is_none());
         let invented = [Sample {
             origin: "a made-up record".into(),
             ..Sample::of_value(ProducerPlan::MADE_UP_VALUE)

@@ -211,17 +211,56 @@ pub(super) fn configuration_help(draft: &Draft<'_>) -> String {
     let file =
         [".env", ".env.example", ".env.sample"].into_iter().find(|it| Path::new(it).is_file());
     let how = match file.filter(|_| draft.program.env_files.is_empty()) {
-        _ if draft.compose.own.is_none() && !draft.compose.built.is_empty() => {
+        _ if !draft.services[0].is_defined && !draft.compose.built().is_empty() => {
             format!(
                 "--service with its name in {}: {}",
                 draft.compose.file,
-                draft.compose.built.join(", ")
+                draft.compose.built().join(", ")
             )
         }
         Some(file) => format!("--env-file {file}"),
         None => "--env NAME=VALUE, or --env-file".to_owned(),
     };
     format!("the program inherits no environment variables. If it lacks one, pass {how}")
+}
+
+/// Returns how a message calls the program that has failed first in a trial with probes.
+pub(super) fn failed_program(draft: &Draft<'_>, trial: &Trial) -> String {
+    let mut failures =
+        trial.history.events.iter().filter(|event| event.kind.is_error(PROGRAM_FAILED));
+    let failed = failures
+        .find_map(|event| draft.services.iter().find(|service| service.machine == *event.node));
+    match failed.filter(|_| draft.services.len() > 1) {
+        Some(service) => format!("the service {}", service.label),
+        None => "the program".into(),
+    }
+}
+
+/// Fails unless each of several programs takes part in the work on the samples, under a name of its own.
+pub(super) fn require_pipeline(Draft { services, program, .. }: &Draft<'_>) -> Result<(), Problem> {
+    for (index, service) in services.iter().enumerate().filter(|_| services.len() > 1) {
+        let (label, name) = (&service.label, service.name());
+        if let Some(other) = services[..index].iter().find(|other| other.name() == name) {
+            let what = format!("{} and {label} are both the group {name}", other.label);
+            return Err(Problem::new(what, "give each its own group id, or check them separately"));
+        }
+        let is_relay = service.groups.is_empty() && !service.written.is_empty();
+        if service.group.is_none() && !is_relay && (index > 0 || program.request.is_none()) {
+            let what = match Vec::from_iter(service.groups.values().flatten().cloned())
+                .join(" and ")
+            {
+                topics if topics.is_empty() => {
+                    format!("the service {label} neither reads nor writes a topic")
+                }
+                topics => format!("no sample leads to a record in {topics}, which {label} reads"),
+            };
+            return Err(Problem::new(
+                what,
+                "pass input for it with --records or --request, or select the others with --service",
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Fails if the program needs a peer that Retrial cannot supply.
@@ -326,7 +365,15 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
     let error = draft.input.lasting_error();
     notes.extend(error.map(|it| format!("Even without faults it prints `{}`", shortened(it, 300))));
     notes.extend(unvaried(draft));
-    notes.extend(draft.alone.map(|why| format!("One member: {why}")));
+    for service in &draft.services {
+        let (label, name, is_only) = (&service.label, service.name(), draft.services.len() == 1);
+        notes.extend(
+            (!is_only && *label != name)
+                .then(|| format!("The service {label} is the group {name}")),
+        );
+        let of = if is_only { String::new() } else { format!(" of {name}") };
+        notes.extend(service.alone.map(|why| format!("One member{of}: {why}")));
+    }
     notes
 }
 

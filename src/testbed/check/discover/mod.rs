@@ -12,7 +12,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `project` | reads Compose files |
+//! | `project`, `services` | reads Compose files, and selects the programs |
 //! | `topics` | guesses the topics that a program never asks for |
 //! | `samples`, `variants`, `probes` | reads the samples, renames their ids, and finds out which of those may change |
 //! | `peers` | derives services and servers from handshakes |
@@ -26,26 +26,30 @@ mod plan;
 mod probes;
 mod project;
 mod samples;
+mod services;
 mod topics;
 mod variants;
 
 use std::{path::Path, sync::Arc};
 
 use retrial_checker::{Trial, TrialEnd};
-use retrial_history::{ClientEvent, Loss, MachineEvent, ProgramEvent, Standing};
+use retrial_history::{ClientEvent, Loss, MachineEvent, PROGRAM_FAILED, ProgramEvent, Standing};
 use retrial_hunt::Find;
 use retrial_plan::{Discovery, Level, Plan, ServiceKind};
 use retrial_scenario::{Scenario, Variables, to_toml};
 use retrial_trial::{Protocol, find_migrations, run_discovery, setup_of};
 
 pub use self::draft::Program;
-use self::draft::{Draft, Guesses, HOST};
+use self::draft::{Draft, Guesses};
 use self::explain::{
-    Problem, configuration_help, failure, first_error, lacks_table, require_known_peers,
+    Problem, configuration_help, failed_program, failure, first_error, lacks_table,
+    require_known_peers,
 };
 use self::plan::{CALM, Purpose, START_SECONDS};
 use self::probes::Input;
 pub use self::samples::{Request, Response, Sample};
+use self::services::HOST;
+pub use self::services::Selection;
 use self::variants::Chain;
 use crate::stage::{Serial, base_plan, economise, paced};
 
@@ -75,7 +79,7 @@ pub struct Discovered {
     pub notes: Vec<String>,
     /// What the scenario leaves out, as noun phrases.
     pub gaps: Vec<String>,
-    /// For a producer, which has no contract: the peers that it may do without, and the owner's levels.
+    /// For a producer, which has no contract, and for several programs: the peers that it may do without, and the owner's levels.
     pub outputs: Vec<(String, Option<Level>)>,
     /// Why the scenario cannot be checked, with the program's first error and the remedy.
     pub failure: Option<String>,
@@ -95,8 +99,11 @@ pub fn discover(
     let (notes, gaps) = (explain::notes(draft), explain::gaps(draft));
     let waived = draft.contract().waive.into_keys().map(|name| (name, None));
     let required = program.outputs.iter().filter(|(_, level)| level.is_some()).cloned();
-    let is_producer = draft.group.is_none() && program.request.is_none();
-    let outputs = waived.chain(required).filter(|_| is_producer).collect();
+    let is_producer = !draft.has_group() && program.request.is_none();
+    let outputs = waived
+        .chain(required)
+        .filter(|(_, level)| is_producer || (draft.services.len() > 1 && level.is_some()))
+        .collect();
     Ok(Discovered {
         name: draft.name(),
         text: format!("{HEADER}{}", to_toml(&plan::plan(draft, Purpose::Check))),
@@ -120,25 +127,38 @@ impl Search<'_> {
         self.link_samples()?;
         let unused = explain::unused_responses(&self.draft, &trial);
         self.draft.notes.extend(unused);
-        let Some(group) = self.draft.group.clone() else {
+        explain::require_pipeline(&self.draft)?;
+        if !self.draft.has_group() {
             return load(&self.draft, Purpose::Check).map(drop);
-        };
-        let has_joined = trial.history.events.iter().any(|it| {
-            it.node.ends_with(&format!("+{group}"))
-                && matches!(it.kind.client(), Some(ClientEvent::Joined { .. }))
-        });
-        self.draft.alone = match () {
-            () if !has_joined => Some("it assigns its partitions itself"),
-            () if group.contains(HOST) => Some("its group id has its host name"),
-            () => None,
-        };
-        if !has_joined {
-            self.draft.drop_unread_partitions(&trial);
+        }
+        for index in 0..self.draft.services.len() {
+            let service = &mut self.draft.services[index];
+            let has_joined = |group: &String| {
+                let client = format!("{}+{group}", service.machine);
+                let mut own = trial.history.events.iter().filter(|event| *event.node == client);
+                own.any(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })))
+            };
+            if !service
+                .group
+                .iter()
+                .chain(service.additional.iter().map(|(id, _)| id))
+                .all(has_joined)
+            {
+                service.alone = Some("it assigns its partitions itself");
+                self.draft.drop_unread_partitions(&trial);
+            } else if service.is_named_after_host() {
+                service.alone = Some("its group id has its host name");
+            }
         }
         self.fail_peers()?;
         (self.progress)("making serial runs", 3);
-        if self.draft.alone.is_none() && has_local_state(&self.draft)? {
-            self.draft.alone = Some("it keeps an aggregate on its own disk");
+        if self.draft.services.iter().any(|service| service.alone.is_none()) {
+            let local = with_local_state(&self.draft)?;
+            for service in
+                self.draft.services.iter_mut().filter(|service| local.contains(&service.name()))
+            {
+                service.alone.get_or_insert("it keeps an aggregate on its own disk");
+            }
         }
         load(&self.draft, Purpose::Check).map(drop)
     }
@@ -149,7 +169,7 @@ impl Search<'_> {
         if !draft.input.needs_links() {
             return Ok(());
         }
-        let before = (std::mem::take(&mut draft.input), draft.groups.clone(), draft.group.clone());
+        let before = (std::mem::take(&mut draft.input), draft.services.clone());
         draft.guesses.links = true;
         draft.choose_samples();
         let is_usable = draft.input.templates().len() <= MAX_PRODUCERS && self.probe()?.1.is_none();
@@ -157,7 +177,7 @@ impl Search<'_> {
         let mut linked =
             draft.input.chains.iter().enumerate().filter(|(_, chain)| chain.is_linked());
         if !is_usable || linked.any(|(index, _)| draft.input.is_rejected(index)) {
-            (draft.input, draft.groups, draft.group) = before;
+            (draft.input, draft.services) = before;
         }
         Ok(())
     }
@@ -178,8 +198,7 @@ impl Search<'_> {
         }
         let (draft, known) = (&self.draft, self.draft.guesses.clone());
         let has_schema = draft.program.value_formats.iter().any(|it| it.contains('.'));
-        let framing =
-            has_schema && draft.group.is_some() && !draft.uses(ServiceKind::SchemaRegistry);
+        let framing = has_schema && draft.has_group() && !draft.uses(ServiceKind::SchemaRegistry);
         let has_erred = problem.is_some() || draft.input.lasting_error().is_some();
         // A program may drop what it cannot decode without a word, and work on its other topics.
         let idle = draft.input.idle();
@@ -197,11 +216,7 @@ impl Search<'_> {
             has_times.then(|| Guesses { moves_times: true, ..known.clone() }),
             status.then(|| Guesses { status: Some(201), ..known.clone() }),
         ];
-        let first = (
-            std::mem::take(&mut self.draft.input),
-            self.draft.groups.clone(),
-            self.draft.group.clone(),
-        );
+        let first = (std::mem::take(&mut self.draft.input), self.draft.services.clone());
         for guess in guesses.into_iter().flatten() {
             self.draft.guesses = guess;
             if let (trial, None) = self.probe()?
@@ -213,7 +228,7 @@ impl Search<'_> {
             }
         }
         self.draft.guesses = known;
-        (self.draft.input, self.draft.groups, self.draft.group) = first;
+        (self.draft.input, self.draft.services) = first;
         problem.map_or(Ok(trial), Err)
     }
 
@@ -226,12 +241,15 @@ impl Search<'_> {
         loop {
             let start = self.draft.ready.max(FIRST_PROBE);
             let before = (self.draft.peers.handshakes.len(), self.draft.topic_count());
-            self.draft.groups.clear();
+            self.draft.services.iter_mut().for_each(|service| service.groups.clear());
             let Some(trial) = self.run(Purpose::Probes(start), "sending samples")? else {
                 continue;
             };
             let draft = &mut self.draft;
-            let has_other_samples = draft.group.is_none() || !draft.groups.is_empty();
+            let has_other_samples = draft
+                .services
+                .iter()
+                .all(|service| service.group.is_none() || !service.groups.is_empty());
             let has_other_samples = has_other_samples && draft.choose_samples();
             draft.learn_start(&trial);
             if has_other_samples || draft.ready > start {
@@ -251,36 +269,52 @@ impl Search<'_> {
     }
 
     fn fail_peers(&mut self) -> Result<(), Problem> {
-        let known: Vec<_> = self.draft.groups.keys().cloned().collect();
+        let known: Vec<_> = self.draft.groups().map(|(id, _)| id.clone()).collect();
         let trial = loop {
             if let Some(trial) = self.run(Purpose::Failures, "failing its peers")? {
                 break trial;
             }
         };
         let draft = &mut self.draft;
-        let members = &trial.plan.groups[&draft.name()].members;
-        let has_read = |member: &String| {
-            trial.history.events.iter().any(|it| {
-                *it.node == **member
-                    && matches!(
-                        it.kind.client(),
-                        Some(ClientEvent::Joined { .. } | ClientEvent::PositionSet { .. })
-                    )
+        let calm = draft.ready * probes::SECOND..(draft.ready + CALM) * probes::SECOND;
+        let events = || trial.history.events.iter();
+        let has_read = |client: &String| {
+            let mut own = events().filter(|event| *event.node == **client);
+            own.any(|event| {
+                matches!(
+                    event.kind.client(),
+                    Some(ClientEvent::Joined { .. } | ClientEvent::PositionSet { .. })
+                )
             })
         };
-        if let Some(other) =
-            draft.groups.keys().find(|it| !known.contains(it) && !members.iter().any(has_read))
-        {
-            let what = format!(
-                "the program has another group id at each start ({}, then {other}), so it never resumes",
-                draft.name()
-            );
-            return Err(Problem::new(what, "give it a fixed group id, for example with --env"));
-        }
-        if failure(&trial, draft.ready).is_some_and(|it| it.0 < draft.ready + CALM)
-            || !members.iter().all(has_read)
-        {
-            draft.alone.get_or_insert("with two, the program fails");
+        for service in &mut draft.services {
+            let Some(group) = trial.plan.groups.get(&service.name()) else { continue };
+            let consumers = |topic: &String| {
+                Vec::from_iter(group.members.iter().map(|member| group.consumer_of(member, topic)))
+            };
+            let unread = service.inputs().filter(|topic| !consumers(topic).iter().any(has_read));
+            for topic in unread {
+                let readers = service.groups.iter().filter(|(_, topics)| topics.contains(topic));
+                let (old, new): (Vec<_>, Vec<_>) =
+                    readers.map(|(id, _)| id).partition(|id| known.contains(id));
+                if let Some((old, new)) = old.first().zip(new.first()) {
+                    let what = format!(
+                        "the program has another group id at each start ({old}, then {new}), so it never resumes"
+                    );
+                    return Err(Problem::new(
+                        what,
+                        "give it a fixed group id, for example with --env",
+                    ));
+                }
+            }
+            let has_failed = events().any(|event| {
+                calm.contains(&event.at)
+                    && event.kind.is_error(PROGRAM_FAILED)
+                    && group.members.iter().any(|member| **member == *event.node)
+            });
+            if has_failed || !group.members.iter().all(has_read) {
+                service.alone.get_or_insert("with two, the program fails");
+            }
         }
         require_known_peers(draft)
     }
@@ -402,15 +436,20 @@ fn has_waited(trial: &Trial, first: &Plan, start: u64) -> bool {
     })
 }
 
-/// True if the program keeps an aggregate on its own disk, which a second member would split.
-fn has_local_state(draft: &Draft<'_>) -> Result<bool, Problem> {
+/// Returns the groups that keep an aggregate on their own disks, which a second member would split.
+fn with_local_state(draft: &Draft<'_>) -> Result<Vec<String>, Problem> {
     let plan = load(draft, Purpose::Check)?;
     // The check needs these very serial runs.
     let serial = if draft.program.is_to_be_saved { Serial::Full } else { Serial::Brief };
     let setup = setup_of(&base_plan(paced(&plan, serial).as_ref().unwrap_or(&plan), &[]));
-    let mut outputs = setup.contracts.values().flat_map(|it| &it.outputs);
-    Ok(outputs
-        .any(|it| matches!(it.standing, Standing::Judged { is_state: true, is_local: true, .. })))
+    let local = setup.contracts.iter().filter(|(name, contract)| {
+        let mut standings = contract.outputs.iter().map(|output| &output.standing);
+        plan.groups.contains_key(&***name)
+            && standings.any(|standing| {
+                matches!(standing, Standing::Judged { is_state: true, is_local: true, .. })
+            })
+    });
+    Ok(local.map(|(name, _)| name.to_string()).collect())
 }
 
 /// Returns why the program has not worked on the probes from this second on.
@@ -443,7 +482,12 @@ fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
         .values()
         .any(|it| it.protocol > Protocol::Service(ServiceKind::SchemaRegistry));
     let what = if let Some((sample, _)) = input.originals().find(|it| it.1.has_failed) {
-        format!("the program failed on {}: {}", sample.origin, failure(trial, 0)?.1)
+        format!(
+            "{} failed on {}: {}",
+            failed_program(draft, trial),
+            sample.origin,
+            failure(trial, 0)?.1
+        )
     } else if input.chains.is_empty() {
         return None;
     } else if program.request.is_none() && input.work().next().is_none() && has_exited_unfed(trial)
@@ -489,17 +533,17 @@ fn obstacle_at_start(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Pro
             .any(|it| it.node.starts_with(HOST) && it.kind.program().is_some_and(is))
     };
     let help = configuration_help(draft);
-    let is_reading = !draft.groups.is_empty();
+    let is_reading = draft.groups().next().is_some();
     let (what, help) = match (&trial.end, failure(trial, 0), &draft.program.request) {
-        (_, Some((at, why)), request) if at < start || (!is_reading && request.is_none()) => (format!("the program failed at its start: {why}"), help),
+        (_, Some((at, why)), request) if at < start || (!is_reading && request.is_none()) => (format!("{} failed at its start: {why}", failed_program(draft, trial)), help),
         (TrialEnd::SetupFailed { client, .. }, _, Some(request)) if client == HOST => {
             (format!("the program does not listen on port {}", request.call.port), "correct the port in --request".into())
         }
         (TrialEnd::SetupFailed { client, what, .. }, ..) => (format!("{client}: {what}"), if client == "setup" { help } else { String::new() }),
         (.., Some(_)) => return None,
-        _ if is_reading && draft.group.is_some() => return None,
+        _ if is_reading && draft.has_group() => return None,
         _ if is_reading => {
-            let topics: Vec<_> = draft.groups.values().flatten().cloned().collect();
+            let topics: Vec<_> = draft.groups().flat_map(|(_, topics)| topics).cloned().collect();
             (format!("the program reads only {}", topics.join(", ")), "name one of those in the samples, or with --topic".into())
         }
         _ if draft.program.samples.is_empty() && has(|it| matches!(it, ProgramEvent::Sent { .. })) => {

@@ -8,10 +8,11 @@ use retrial_plan::{
 };
 use retrial_trial::Protocol;
 
-use super::draft::{Draft, HOST};
+use super::draft::Draft;
 use super::peers::{Address, Peer};
 use super::probes::Templates;
 use super::samples::{LITERAL_BRACE, Sample};
+use super::services::Service;
 use crate::faults::step;
 use crate::stage::BACKOFF;
 
@@ -43,8 +44,8 @@ struct Builder<'d> {
     draft: &'d Draft<'d>,
     purpose: Purpose,
     peers: &'d [Peer<'d>],
-    /// The name of the program.
-    name: String,
+    /// The names of the programs.
+    names: Vec<String>,
     plan: Plan,
 }
 
@@ -61,13 +62,22 @@ struct Source<'s> {
 /// Returns the plan, with references in place of the values of variables. Its files have not been read.
 pub(super) fn plan(draft: &Draft<'_>, purpose: Purpose) -> Plan {
     let peers = &draft.supplied(purpose == Purpose::Check);
-    let title = format!("What {} guarantees", draft.program.command.join(" "));
-    let name = if matches!(purpose, Purpose::Probes(_)) { HOST.to_owned() } else { draft.name() };
+    let title = match &draft.services[..] {
+        [only] => format!("What {} guarantees", only.command.join(" ")),
+        all => format!(
+            "What {} guarantee",
+            Vec::from_iter(all.iter().map(|service| &*service.label)).join(" and ")
+        ),
+    };
+    let names = draft.services.iter().map(|service| match purpose {
+        Purpose::Probes(_) => service.machine.clone(),
+        _ => service.name(),
+    });
     let mut builder = Builder {
         draft,
         purpose,
         peers,
-        name,
+        names: names.collect(),
         plan: Plan::blank(&title, cluster(draft, purpose, peers)),
     };
     builder.topics();
@@ -80,7 +90,9 @@ pub(super) fn plan(draft: &Draft<'_>, purpose: Purpose) -> Plan {
     }
     builder.substitutes();
     builder.input();
-    builder.program();
+    for (index, service) in draft.services.iter().enumerate() {
+        builder.program(index, service);
+    }
     builder.contracts();
     let end = match purpose {
         Purpose::Probes(start) => Some(draft.input.end(start).max(START_SECONDS)),
@@ -95,7 +107,7 @@ pub(super) fn plan(draft: &Draft<'_>, purpose: Purpose) -> Plan {
     plan.security.sasl = draft.peers.has_sasl;
     if !draft.program.setup.is_empty() {
         (plan.setup.commands, plan.setup.env) =
-            (draft.program.setup.clone(), draft.written_env.clone());
+            (draft.program.setup.clone(), draft.services[0].written_env.clone());
     }
     plan
 }
@@ -115,7 +127,7 @@ fn millis(min: u64, max: u64) -> SpanRange {
 /// Returns a cluster with three replicas, as in production, at the addresses where the program looks for its brokers.
 fn cluster(draft: &Draft<'_>, purpose: Purpose, peers: &[Peer<'_>]) -> ClusterPlan {
     let mut config = vec![("default.replication.factor", "3"), ("min.insync.replicas", "2")];
-    let brokers = draft.peers.brokers(draft.env.values());
+    let brokers = draft.peers.brokers(draft.settings());
     let mut names: Vec<_> = brokers.iter().map(written).collect();
     if purpose == Purpose::Check {
         let addresses = peers.iter().flat_map(|peer| &peer.addresses).chain(&brokers);
@@ -197,9 +209,8 @@ impl Builder<'_> {
         env.retain(|name, _| !name.starts_with("PG") && name != "MYSQL_HOST");
         let mut uris = self
             .draft
-            .env
-            .values()
-            .chain(&self.draft.program.command)
+            .settings()
+            .chain(self.draft.services.iter().flat_map(|service| &service.command))
             .filter(|_| kind == ServerKind::Mongodb);
         let replica_set = uris.find_map(|uri| uri.split_once("replicaSet=")?.1.split('&').next());
         let server = ServerPlan {
@@ -357,7 +368,7 @@ impl Builder<'_> {
         };
         for (source, number) in sources.into_iter().zip(1..) {
             let mut name = if number == 1 { "input".to_owned() } else { format!("input{number}") };
-            while name == self.name
+            while self.names.contains(&name)
                 || self.draft.topics.contains_key(&name)
                 || self.peers.iter().any(|peer| peer.name == name)
             {
@@ -395,7 +406,7 @@ impl Builder<'_> {
             let line = format!(
                 "{} http://{}:{}{}",
                 call.method,
-                self.name,
+                self.names[0],
                 call.port,
                 first.key.unwrap_or_default()
             );
@@ -441,24 +452,27 @@ impl Builder<'_> {
         self.plan.producers.insert(name, producer);
     }
 
-    fn program(&mut self) {
-        let (draft, name) = (self.draft, self.name.clone());
-        let (program, env) = (Some(draft.program.command.clone()), draft.written_env.clone());
+    fn program(&mut self, index: usize, service: &Service) {
+        let (draft, name) = (self.draft, self.names[index].clone());
+        let (program, env) = (Some(service.command.clone()), service.written_env.clone());
         let is_probed = matches!(self.purpose, Purpose::Probes(_));
-        if let Some(port) = draft.program.request.as_ref().map(|request| request.call.port) {
+        if let Some(port) =
+            draft.program.request.as_ref().filter(|_| index == 0).map(|request| request.call.port)
+        {
             let names = vec![format!("localhost:{port}")];
             self.plan.servers.insert(
                 name,
                 ServerPlan { program, env, port: Some(port), names, ..ServerPlan::default() },
             );
-        } else if let Some(id) = draft.group.as_ref().filter(|_| !is_probed) {
-            let members = 1..=if draft.alone.is_some() { 1 } else { 2 };
+        } else if service.group.is_some() && !is_probed {
+            let members = 1..=if service.alone.is_some() { 1 } else { 2 };
             let mut group = GroupPlan {
                 program,
                 env,
-                topics: draft.groups.get(id).into_iter().flatten().cloned().collect(),
+                topics: service.topics().cloned().collect(),
+                additional_groups: service.additional.iter().cloned().collect(),
                 members: members.map(|number| format!("{name}/{number}")).collect(),
-                hostname: id.contains(HOST).then(|| HOST.to_owned()),
+                hostname: service.is_named_after_host().then(|| service.machine.clone()),
                 ..GroupPlan::default()
             };
             group.app.restart_after = Some(BACKOFF);
@@ -489,6 +503,8 @@ impl Builder<'_> {
         };
         let names = self.plan.groups.keys().chain(self.plan.callers.keys());
         self.plan.contract = names.map(|name| (name.clone(), contract.clone())).collect();
+        // One answer is enough.
+        self.plan.contract.values_mut().skip(1).for_each(|contract| contract.untested.clear());
     }
 
     /// Fails one peer at a time, because the first failure hides what the program does about a later one. Returns the second
@@ -520,7 +536,7 @@ impl Builder<'_> {
             .producers
             .keys()
             .next()
-            .filter(|_| self.draft.guessed_topics.is_some())
+            .filter(|name| self.draft.guessed_topics.is_some() && !self.names.contains(name))
             .cloned()
         {
             let with = Some(Irregularity::Malformed);

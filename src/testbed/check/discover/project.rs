@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use retrial_plan::{Environment, SchemaPlan, ServerKind};
+use retrial_plan::{Command, Environment, SchemaPlan, ServerKind};
 use retrial_scenario::{Variables, below_current_directory, interpolate};
 use serde_yaml_ng::Value;
 
@@ -30,11 +30,19 @@ const TOOLS: [&str; 5] = ["express", "exporter", "commander", "insight", "postgr
 #[derive(Default)]
 pub(super) struct Compose {
     pub file: String,
-    /// The name and the environment of the program's service.
-    pub own: Option<(String, Environment)>,
-    /// The services that are built from source.
-    pub built: Vec<String>,
+    pub services: Vec<Definition>,
     pub servers: Vec<Container>,
+}
+
+/// Any service. Its errors matter only if it is checked.
+pub(super) struct Definition {
+    pub name: String,
+    /// True if it is built from source, and if that is in the current directory.
+    pub is_built: bool,
+    pub is_built_here: bool,
+    pub env: Result<Environment, String>,
+    /// How it is started from the current directory, or why that is not known.
+    pub command: Result<Command, &'static str>,
 }
 
 /// A service whose image is a server that Retrial has.
@@ -95,10 +103,18 @@ struct Reader<'r> {
 }
 
 impl Compose {
-    /// Reads a file. Without `wanted`, the program's service is the only one that is built from the current directory.
+    /// Returns the names of the services that are built from source.
+    pub fn built(&self) -> Vec<&str> {
+        self.services
+            .iter()
+            .filter(|service| service.is_built)
+            .map(|service| &*service.name)
+            .collect()
+    }
+
     pub fn read(
         path: &Path,
-        wanted: Option<&str>,
+
         given: &Environment,
         values: &mut Variables,
     ) -> Result<Compose, String> {
@@ -118,24 +134,15 @@ impl Compose {
             yaml["services"].as_mapping().ok_or_else(|| format!("{file} has no `services`"))?;
         let services: Vec<_> =
             services.iter().filter_map(|(name, it)| Some((name.as_str()?, it))).collect();
-        let is_own = |(name, it): &&(&str, &Value)| {
-            wanted.map_or_else(|| reader.is_built_here(it), |it| it == *name)
-        };
-        let own = match (&services.iter().filter(is_own).collect::<Vec<_>>()[..], wanted) {
-            ([(name, service)], _) => Some(((*name).to_owned(), reader.environment(service)?)),
-            (_, Some(wanted)) => {
-                let names: Vec<_> = services.iter().map(|it| it.0).collect();
-                return Err(format!("--service {wanted}: {file} has only {}", names.join(", ")));
-            }
-            _ => None,
-        };
-        let built = services
-            .iter()
-            .filter(|it| !it.1["build"].is_null())
-            .map(|it| it.0.to_owned())
-            .collect();
         let servers = services.iter().filter_map(|(name, it)| reader.container(name, it)).collect();
-        Ok(Compose { file, own, built, servers })
+        let services = services.into_iter().map(|(name, service)| Definition {
+            name: name.to_owned(),
+            is_built: !service["build"].is_null(),
+            is_built_here: reader.is_built_here(service),
+            env: reader.environment(service),
+            command: reader.command(service),
+        });
+        Ok(Compose { file, services: services.collect(), servers })
     }
 }
 
@@ -159,11 +166,40 @@ impl Reader<'_> {
         value.as_str().map(|it| interpolate(it, &self.references)).or_else(|| self.text(value))
     }
 
+    fn context(&self, build: &Value) -> PathBuf {
+        self.directory.join(self.text(build).or(self.text(&build["context"])).unwrap_or(".".into()))
+    }
+
+    /// Returns the entry point and the command, which run in the context of the build.
+    fn command(&self, service: &Value) -> Result<Command, &'static str> {
+        let mut words = Vec::new();
+        for part in [&service["entrypoint"], &service["command"]] {
+            for item in items(part) {
+                // Only an environment can refer to a value, and a scenario must not store one.
+                match self.text(item) {
+                    text if text != self.written(item) => {
+                        return Err("its `command` has a variable");
+                    }
+                    Some(line) if part.is_string() => {
+                        words.extend(shlex::split(&line).ok_or("its `command` has an open quote")?)
+                    }
+                    word => words.extend(word),
+                }
+            }
+        }
+        words.first().ok_or("it has no `command`")?;
+        let paths = [self.context(&service["build"]), ".".into()].map(|path| path.canonicalize());
+        let [Ok(context), Ok(here)] = paths else { return Err("its build context does not exist") };
+        let directory =
+            context.strip_prefix(here).or(Err("it is built outside of the current directory"))?;
+        let enter =
+            ["sh", "-c", r#"cd "$0" && exec "$@""#, &directory.to_string_lossy()].map(String::from);
+        Ok(enter.into_iter().filter(|_| directory != Path::new("")).chain(words).collect())
+    }
+
     fn is_built_here(&self, service: &Value) -> bool {
         let build = &service["build"];
-        let context = self
-            .directory
-            .join(self.text(build).or(self.text(&build["context"])).unwrap_or(".".into()));
+        let context = self.context(build);
         let dockerfile =
             context.join(self.text(&build["dockerfile"]).unwrap_or("Dockerfile".into()));
         let is_here = |it: &Path| it.canonicalize().ok() == Path::new(".").canonicalize().ok();
@@ -291,12 +327,11 @@ services:
         }
         let compose = Compose::read(
             &directory.path().join("compose.yml"),
-            Some("app"),
             &Environment::new(),
             &mut Variables::default(),
         )
         .unwrap();
-        let written = compose.own.unwrap().1;
+        let written = compose.services[0].env.clone().unwrap();
         assert_eq!(written["DB"], format!("db:${{file:{}/.env:PORT}}", directory.path().display()));
         let env = Variables::default().values(&written);
         assert_eq!(
