@@ -79,6 +79,27 @@ impl Subject {
         }
     }
 
+    /// Describes an incomplete input for which another group was excused, if this group gets replies. What it lacks may have
+    /// needed the reply that never came.
+    pub(super) fn unanswered(&self, other: &Subject) -> Option<String> {
+        let ledger = &self.ledger;
+        let excused =
+            other.ledger.inputs.iter().enumerate().filter(|(work, input)| {
+                input.diverted_to.is_some() || other.ledger.is_waived(*work)
+            });
+        let mut own = excused.flat_map(|(_, input)| ledger.named_in(&input.content));
+        let input = own.find_map(|work| {
+            let input = &ledger.inputs[work];
+            let lacks = self.owed(work).iter().any(|effect| input.count(*effect) == 0);
+            (lacks && input.diverted_to.is_none()).then_some(input)
+        })?;
+        let mut all = ledger.inputs.iter().enumerate();
+        let has_replies = all.any(|(work, input)| {
+            ledger.named_in(&input.content).iter().any(|named| *named != work)
+        });
+        has_replies.then(|| format!("{} has given up its work on {input}, and no serial run shows what is owed then. Leave out this fault with --skip", other.name))
+    }
+
     /// Adds the words of a further record of an input, if they are new. Returns true if so.
     pub(super) fn add_repetition(&mut self, work: crate::ids::Work, content: &Content) -> bool {
         let input = &mut self.ledger.inputs[work];

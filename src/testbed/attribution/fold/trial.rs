@@ -147,7 +147,12 @@ impl Attribution {
 
     /// Returns what follows once all inputs and outputs are known.
     pub fn finish(&mut self, logs: &dyn FinalLogs) -> Vec<Derived> {
-        for subject in &mut self.subjects {
+        for index in 0..self.subjects.len() {
+            let own = &self.subjects[index];
+            let mut others = self.subjects.iter().filter(|other| other.name != own.name);
+            let unanswered = others.find_map(|other| own.unanswered(other));
+            let subject = &mut self.subjects[index];
+            unanswered.inspect(|reason| subject.doubt(reason));
             subject.review();
             subject.conclude(logs, &self.topics);
         }

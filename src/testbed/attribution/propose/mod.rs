@@ -26,7 +26,7 @@ use retrial_plan::{
 
 pub(crate) use self::additions::{Additions, mask_line};
 pub use self::hints::hint;
-use self::outputs::{Obstacle, Runs};
+use self::outputs::{IS_NOT_GENERATED, Obstacle, Runs};
 use crate::{
     ids::{is_time, is_unmistakable},
     serial::{Class, SerialRun},
@@ -105,7 +105,8 @@ pub fn propose(
             Err(obstacle) => {
                 let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
                 let own = Inconclusive { output: output.to_string(), is_disagreement };
-                inconclusive.extend(hint.is_none().then_some(own));
+                let is_final = matches!(&obstacle, Obstacle::Other(why) if why == IS_NOT_GENERATED);
+                inconclusive.extend((hint.is_none() && !is_final).then_some(own));
                 match obstacle {
                     Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
                     Obstacle::Disagreement(why) | Obstacle::Other(why) => {
@@ -187,11 +188,16 @@ fn ids(runs: &[SerialRun; 2]) -> IndexMap<String, Vec<String>> {
         for (work, input) in run.ledger.inputs.iter().enumerate() {
             for word in input.slots().values().filter(|word| is_unmistakable(word)) {
                 let owner = owners.entry(word).or_insert(Some(work));
-                *owner = owner.filter(|owner| *owner == work);
+                // A reply of another service has the id of the input that has led to it.
+                let is_reply = |first: usize| {
+                    matches!(run.classes[work], Class::Other(_))
+                        && run.ledger.inputs[first].topic() != input.topic()
+                };
+                *owner = owner.filter(|owner| *owner == work || is_reply(*owner));
             }
         }
-        for ((input, class), sample) in run.ledger.inputs.iter().zip(&run.classes).zip(&run.samples)
-        {
+        for (work, input) in run.ledger.inputs.iter().enumerate() {
+            let (class, sample) = (&run.classes[work], &run.samples[work]);
             for (slot, word) in input.slots() {
                 let is_planted = match class {
                     Class::Generated(..) => {
@@ -199,7 +205,7 @@ fn ids(runs: &[SerialRun; 2]) -> IndexMap<String, Vec<String>> {
                     }
                     _ => !is_time(word),
                 };
-                let is_unique = owners.get(word).is_some_and(Option::is_some);
+                let is_unique = owners.get(word) == Some(&Some(work));
                 *is_id.entry(sample).or_default().entry(slot).or_insert(true) &=
                     is_planted && is_unique;
             }
