@@ -37,6 +37,8 @@ pub(crate) const FCNTLS: &[u32] = &[
     libc::F_GET_SEALS as u32,
     libc::F_GETPIPE_SZ as u32,
     libc::F_SETPIPE_SZ as u32,
+    // RocksDB gives the lifetime of its files.
+    linux_raw_sys::general::F_SET_RW_HINT,
 ];
 
 /// The options of prctl(2) that name the caller or its memory, read its own state, or give up privileges.

@@ -1,12 +1,15 @@
 //! What one group or caller received and caused in a serial run: one member, one record at a time, and no faults.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use retrial_history::{Change, History, Medium, Output, ProgramEvent, Source};
-use retrial_plan::{ContractPlan, Plan};
+use retrial_history::{Change, Content, Field, History, Medium, Output, ProgramEvent, Source};
+use retrial_plan::{ContractPlan, Plan, is_changelog};
 
 use crate::{
-    ids::{Ids, Work},
+    ids::{Ids, Work, is_unmistakable, words},
     items::{Fields, Item},
     ledger::{DELETED, Given, Ledger, Origin, Write},
 };
@@ -64,6 +67,39 @@ impl Class {
             Class::Other(topic) => format!("topic {topic}"),
         }
     }
+}
+
+/// The most records of a key whose state is compared only after the last of them.
+const MAX_STORY: usize = 8;
+
+/// Gives each write to a changelog the last record of its key as its cause, if that key's story is short.
+///
+/// A state store is flushed at a commit, so neither the record in hand nor the intermediate values mean anything. The value
+/// after the whole story is the same for any timing.
+fn assign_flushes(ledger: &mut Ledger) {
+    let key = |content: &Content| {
+        let fields = content.fields.iter().filter(|field| field.name.starts_with(Field::KEY));
+        BTreeSet::from_iter(fields.flat_map(|field| words(&field.value)).map(str::to_owned))
+    };
+    let mut stories: BTreeMap<_, Vec<Work>> = BTreeMap::new();
+    for (work, input) in ledger.inputs.iter().enumerate() {
+        stories.entry(key(&input.content)).or_default().push(work);
+    }
+    stories.retain(|key, story| {
+        key.iter().any(|word| is_unmistakable(word)) && story.len() <= MAX_STORY
+    });
+    for write in ledger.writes.iter_mut().filter(|write| is_flushed(&write.output.destination)) {
+        let own = key(&write.output.content);
+        let mut matching = stories.iter().filter(|(key, _)| key.is_subset(&own));
+        if let (Some((_, story)), None) = (matching.next(), matching.next()) {
+            write.during = story.last().copied();
+        }
+    }
+}
+
+/// True for the destination of a changelog.
+pub(crate) fn is_flushed(destination: &str) -> bool {
+    destination.strip_prefix("topic ").is_some_and(is_changelog)
 }
 
 /// The inputs and writes of a group or a caller in a trial without faults.
@@ -140,6 +176,7 @@ impl SerialRun {
                 _ => {}
             }
         }
+        assign_flushes(&mut ledger);
         let is_inside = |client: &Arc<str>| {
             let machine = client.split('+').next();
             group.is_some_and(|group| group.members.iter().any(|member| machine == Some(member)))

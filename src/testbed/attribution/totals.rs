@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{Deviation, EventId, RecordId};
+use retrial_history::{Deviation, EventId, Field, RecordId};
 use retrial_plan::Irregularity::{Malformed, Tombstone};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -14,7 +14,7 @@ use crate::{
     items::Fields,
     judge::Judge,
     ledger::{DELETED, Write},
-    serial::Class,
+    serial::{Class, is_flushed},
     template::{contrast, differences, increment, number, quoted, words},
     terms::{Destination, Entry},
 };
@@ -231,6 +231,19 @@ impl Totals<'_> {
                 fields.contains_key(DELETED) || destination.initial.contains(fields)
             })
         });
+
+        // The serial run has the state of a key only after its whole story.
+        for entry in entries.iter().filter(|_| is_flushed(&destination.name)) {
+            if entry[0].0.as_ref().is_some_and(|last| self.is_unsent(last))
+                && let Some(value) = entry.iter().find_map(|(_, value)| value.as_ref())
+            {
+                let key = || value.iter().filter(|(name, _)| name.starts_with(Field::KEY));
+                actual.retain(|found| {
+                    last(found)
+                        .is_none_or(|fields| key().any(|(name, own)| fields.get(name) != Some(own)))
+                });
+            }
+        }
 
         let (excused, mut spare, mut findings) = (self.excused(), self.spare(), Vec::new());
         for (entry, found) in pair(unmatched, &mut actual) {

@@ -3,7 +3,7 @@
 use retrial_attribution::hint;
 use retrial_checker::Trial;
 use retrial_history::{Change, Medium, Output, ProgramEvent, Standing};
-use retrial_plan::{Plan, Untested, longest_match, matches_masked, matches_pattern};
+use retrial_plan::{Plan, Untested, is_changelog, longest_match, matches_masked, matches_pattern};
 use retrial_trial::Observations;
 use retrial_types::SortedMap;
 
@@ -143,6 +143,7 @@ pub(crate) fn silent_peers(
 /// True for the topics of Kafka itself, and for those in which frameworks keep their state.
 pub(crate) fn is_internal(topic: &str) -> bool {
     topic.starts_with("__")
-        || ["-changelog", "-repartition"].iter().any(|suffix| topic.ends_with(suffix))
-        || ["changelog__", "repartition__"].iter().any(|prefix| topic.starts_with(prefix))
+        || is_changelog(topic)
+        || topic.ends_with("-repartition")
+        || topic.starts_with("repartition__")
 }

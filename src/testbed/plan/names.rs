@@ -193,3 +193,8 @@ impl Plan {
         later.chain(self.topics.get(name).map(|topic| topic.partitions)).max()
     }
 }
+
+/// True for a topic in which Kafka Streams, Faust or Quix Streams keeps a state store. It is read only to restore that.
+pub fn is_changelog(topic: &str) -> bool {
+    topic.ends_with("-changelog") || topic.starts_with("changelog__")
+}

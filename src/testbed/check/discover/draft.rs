@@ -256,6 +256,11 @@ impl<'p> Draft<'p> {
                 contract.untested.insert(peer(&format!("{host}:{port}")), why.into());
             }
         }
+        for pattern in self.services.iter().flat_map(Service::state_files) {
+            contract
+                .waive
+                .insert(pattern, "a state store, which is judged by its changelog".into());
+        }
         for (what, why, is_chosen) in self.left_out() {
             match is_chosen {
                 true => contract.waive.insert(what, "--topic selects another".into()),

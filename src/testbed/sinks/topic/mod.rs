@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_history::{Change, EventId, Medium, Output};
-use retrial_plan::Observable;
+use retrial_plan::{Observable, is_changelog};
 
 use crate::context::{Context, StartError, whole_match};
 use crate::sink::{Process, SentRecord, Sink};
@@ -21,8 +21,7 @@ impl Topics {
         let Context { machines, written, .. } = &self.0;
         machines.recorder.with(|it| it.setup.topics.get(topic).is_some_and(|it| it.compacted))
             || written.is_compacted(topic)
-            || topic.ends_with("-changelog")
-            || topic.starts_with("changelog__")
+            || is_changelog(topic)
     }
 }
 

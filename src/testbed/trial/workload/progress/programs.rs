@@ -10,7 +10,7 @@ use retrial_env::Instant;
 use retrial_history::{Delivery, NodeName, ProgramEvent, TrialEvent, Uncertainty, cut_off_reason};
 use retrial_machines::Machines;
 use retrial_model::{Process, Program, extra_name, machine_of};
-use retrial_plan::{End, ServiceCall, Span};
+use retrial_plan::{End, ServiceCall, Span, is_changelog};
 use retrial_programs::TimedWait;
 use retrial_types::TopicPartition;
 
@@ -70,7 +70,7 @@ impl Progress {
         let clients = account.consumers.iter().filter(|(client, _)| machine_of(client) == &**node);
         for (client, consumer) in clients {
             let log = self.log(account, client, machines);
-            for (partition, _) in consumer.reading() {
+            for (partition, _) in consumer.reading().filter(|(partition, _)| is_work(partition)) {
                 if let Some(unread) = account.partition_pending(partition, &[&**client], log) {
                     return Some(unread);
                 }
@@ -335,6 +335,11 @@ impl Progress {
     }
 }
 
+/// False for a changelog, which Quix Streams keeps assigned and paused once it has restored its store.
+pub(super) fn is_work(partition: &TopicPartition) -> bool {
+    !is_changelog(partition.topic.as_str())
+}
+
 /// True unless the timer looks like housekeeping of a runtime or library: a timed wait for another thread that began
 /// before the process received the records that it holds.
 fn may_act_for(timer: &TimedWait, process: &Process) -> bool {
@@ -367,6 +372,7 @@ impl Account {
         let found = self.received_by(node).find(|(client, partition, next)| {
             let group = extra_name(client).unwrap_or(group);
             self.joined(client).is_some() == is_member
+                && is_work(partition)
                 && self.position(client, partition).is_some()
                 && self.committed(group, partition) < *next
         });
