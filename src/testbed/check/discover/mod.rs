@@ -45,7 +45,7 @@ use self::explain::{
     Problem, configuration_help, failed_program, failure, first_error, lacks_table,
     require_known_peers,
 };
-use self::plan::{CALM, Purpose, START_SECONDS};
+use self::plan::{CALM, MALFORMED, Purpose, START_SECONDS};
 use self::probes::Input;
 pub use self::samples::{Request, Response, Sample};
 use self::services::HOST;
@@ -276,7 +276,7 @@ impl Search<'_> {
             }
         };
         let draft = &mut self.draft;
-        let calm = draft.ready * probes::SECOND..(draft.ready + CALM) * probes::SECOND;
+        let calm = draft.ready * probes::SECOND..(draft.ready + CALM - MALFORMED) * probes::SECOND;
         let events = || trial.history.events.iter();
         let has_read = |client: &String| {
             let mut own = events().filter(|event| *event.node == **client);

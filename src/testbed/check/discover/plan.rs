@@ -24,7 +24,7 @@ pub(super) const START_SECONDS: u64 = 90;
 pub(super) const CALM: u64 = 20;
 const OUTAGE: u64 = 60;
 /// The seconds at its end in which the program has a malformed record.
-const MALFORMED: u64 = 5;
+pub(super) const MALFORMED: u64 = 5;
 /// A scenario needs a topic, also before the program has asked for one.
 const UNUSED: &str = "retrial-unused";
 
