@@ -175,8 +175,8 @@ pub(super) struct Check {
     #[arg(long, value_name = "NAME")]
     pub topic: Option<String>,
 
-    /// The printed line that shows finished work, such as "charged {record}"
-    #[arg(long, value_name = "PATTERN", requires = "program")]
+    /// The printed line that shows finished work, such as "charged {record}". Of several services, it is for those that only print
+    #[arg(long, value_name = "PATTERN")]
     pub line: Option<String>,
 
     /// Check nothing, and write what was discovered to this scenario file, with a proposed contract

@@ -190,6 +190,13 @@ impl<'p> Draft<'p> {
         self.services.iter().any(|service| service.group.is_some())
     }
 
+    /// Returns the groups whose work nothing shows.
+    pub fn unobserved(&self) -> impl Iterator<Item = String> {
+        let silent =
+            self.services.iter().filter(|service| service.only_logs && service.group.is_some());
+        silent.filter(|_| self.program.line.is_none()).map(Service::name)
+    }
+
     /// Returns the groups of all programs, with their topics.
     pub fn groups(&self) -> impl Iterator<Item = (&String, &SortedSet<String>)> {
         self.services.iter().flat_map(|service| service.groups.iter())
@@ -260,6 +267,11 @@ impl<'p> Draft<'p> {
             contract
                 .waive
                 .insert(pattern, "a state store, which is judged by its changelog".into());
+        }
+        for name in self.unobserved() {
+            let why =
+                "it writes nothing but logs, so name the line that shows its work with --line";
+            contract.untested.insert(Untested::Group(&name).to_string(), why.into());
         }
         for (what, why, is_chosen) in self.left_out() {
             match is_chosen {

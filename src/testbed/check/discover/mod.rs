@@ -51,6 +51,7 @@ pub use self::samples::{Request, Response, Sample};
 use self::services::HOST;
 pub use self::services::Selection;
 use self::variants::Chain;
+use crate::outputs::looks_like_work;
 use crate::stage::{Serial, base_plan, economise, paced};
 
 /// The most trials of a discovery.
@@ -132,7 +133,11 @@ impl Search<'_> {
             return load(&self.draft, Purpose::Check).map(drop);
         }
         for index in 0..self.draft.services.len() {
+            let is_alone = self.draft.services.len() == 1;
             let service = &mut self.draft.services[index];
+            let mut outputs = trial.history.events.iter().filter_map(|event| event.kind.output());
+            service.only_logs = !is_alone
+                && !outputs.any(|output| *output.by == service.machine && looks_like_work(output));
             let has_joined = |group: &String| {
                 let client = format!("{}+{group}", service.machine);
                 let mut own = trial.history.events.iter().filter(|event| *event.node == client);

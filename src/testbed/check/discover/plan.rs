@@ -476,7 +476,9 @@ impl Builder<'_> {
                 ..GroupPlan::default()
             };
             group.app.restart_after = Some(BACKOFF);
-            let lines = draft.program.line.iter().filter(|_| self.purpose == Purpose::Check);
+            let prints = service.only_logs || draft.services.len() == 1;
+            let lines =
+                draft.program.line.iter().filter(|_| prints && self.purpose == Purpose::Check);
             let effects = lines.map(|line| EffectPlan {
                 observable: Observable::Line(line.clone()),
                 id: None,
@@ -503,8 +505,17 @@ impl Builder<'_> {
         };
         let names = self.plan.groups.keys().chain(self.plan.callers.keys());
         self.plan.contract = names.map(|name| (name.clone(), contract.clone())).collect();
+        for name in self.draft.unobserved() {
+            let Some(own) = self.plan.contract.get_mut(&name) else { continue };
+            *own = ContractPlan {
+                waive: [("*".into(), "it only logs".into())].into(),
+                ..ContractPlan::default()
+            };
+        }
         // One answer is enough.
-        self.plan.contract.values_mut().skip(1).for_each(|contract| contract.untested.clear());
+        let asking =
+            self.plan.contract.values_mut().filter(|contract| !contract.untested.is_empty());
+        asking.skip(1).for_each(|contract| contract.untested.clear());
     }
 
     /// Fails one peer at a time, because the first failure hides what the program does about a later one. Returns the second

@@ -60,6 +60,8 @@ pub(super) struct Service {
     pub group: Option<String>,
     /// The others that have input of their own, with that.
     pub additional: Vec<(String, Vec<String>)>,
+    /// True if it is one of several, and the probes have made it write nothing but logs.
+    pub only_logs: bool,
     /// Why it has only one member.
     pub alone: Option<&'static str>,
 }
