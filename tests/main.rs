@@ -39,6 +39,7 @@ mod services;
 mod setup;
 mod stores;
 mod stories;
+mod systems;
 mod tidy;
 mod truth;
 mod worlds;

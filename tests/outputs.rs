@@ -16,8 +16,9 @@ pub(crate) struct Case {
 impl Case {
     pub fn new(name: &'static str) -> Self {
         let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/outputs");
-        let sources = ["go.mod", "main.go", "consumers.go", "search.go", "servers.go"]
-            .map(|it| home.join(it));
+        let sources =
+            ["go.mod", "main.go", "consumers.go", "search.go", "servers.go", "systems.go"]
+                .map(|it| home.join(it));
         let built = prepared("outputs", &sources.each_ref().map(PathBuf::as_path), |directory| {
             run(Command::new("go")
                 .args(["build", "-buildvcs=false", "-o"])
