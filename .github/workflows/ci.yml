@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "43 2 * * *"
 
 permissions:
   contents: read
@@ -19,7 +21,7 @@ jobs:
   all:
     name: Linters, both tiers of tests, documentation
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
       - uses: dtolnay/rust-toolchain@stable
@@ -43,7 +45,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - name: Allow user namespaces, so that hosts with and without them are compared
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run
+      - run: .ci/run ${{ github.event_name == 'schedule' && '--all' || '' }}
 
   # The first tier includes the stored digests, so this also checks that a seed means the same on every platform.
   first-tier:
