@@ -199,7 +199,11 @@ pub(crate) fn no_commit_passes_unprocessed<'a>(model: &'a Model<'a>, group: &'a 
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut ahead = Vec::new();
-        for (_, partition) in model.commits.keys().filter(|(name, _)| *name == group) {
+        for (_, partition) in model
+            .commits
+            .keys()
+            .filter(|(name, partition)| *name == group && !model.is_second_reader(group, partition))
+        {
             let Some(log) = model.logs.get(partition) else { continue };
             let timeline = model.partitions.last(partition);
             let mut from = model.first_position(group, partition, timeline).unwrap_or_default();

@@ -23,7 +23,9 @@ pub(crate) fn records<'a>(
 ) -> impl Iterator<Item = Result<Required<'a>, Exemption>> {
     let topics = model.topics_of(group);
     let in_topics = model.acked.iter().filter(move |acked| {
-        topics.contains(&acked.partition.topic.0) && !model.is_leaderless(acked.partition)
+        topics.contains(&acked.partition.topic.0)
+            && !model.is_leaderless(acked.partition)
+            && !model.is_second_reader(group, acked.partition)
     });
     in_topics.map(move |acked| Ok(Required { acked, survival: survival(model, group, acked)? }))
 }

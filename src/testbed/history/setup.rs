@@ -95,7 +95,7 @@ impl Setup {
         }
     }
 
-    /// Returns the one of a group and its additional groups that has this topic.
+    /// Returns the first of a group and its additional groups that has this topic.
     pub fn group_reading<'s>(&'s self, group: &'s str, topic: &Arc<str>) -> Option<&'s str> {
         self.with_additional(group)
             .find(|name| self.groups.get(*name).is_some_and(|group| group.topics.contains(topic)))

@@ -308,7 +308,8 @@ pub struct GroupPlan {
     pub topics: Vec<String>,
     /// The other consumer groups in the program's process, each with its input topics: { welcome = ["signups"] }. Nothing
     /// shows which consumer of a process has written an output. So they all share this group's effects and contract, and
-    /// `lag-drains` and its guarantees on processing and effects cover their records too. A topic is listed only once.
+    /// `lag-drains` and its guarantees on processing and effects cover their records too. If several read a topic, the
+    /// first answers for all outputs of its records.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub additional_groups: IndexMap<String, Vec<String>>,
     /// A regular expression to subscribe to instead of `topics`: "orders-.*". The group consumes every topic whose full

@@ -40,7 +40,9 @@ impl Plan {
     /// Returns those topics, and the topics of its additional groups.
     pub fn inputs_of(&self, group: &GroupPlan) -> Vec<String> {
         let additional = group.additional_groups.values().flatten().cloned();
-        self.topics_of(group).into_iter().chain(additional).collect()
+        let all: indexmap::IndexSet<_> =
+            self.topics_of(group).into_iter().chain(additional).collect();
+        all.into_iter().collect()
     }
 
     /// Returns the producers that this one follows, the nearest first.
@@ -83,11 +85,19 @@ impl Plan {
 }
 
 impl GroupPlan {
-    /// Returns the client that reads a topic on a member's machine: the member, or `MEMBER+GROUP` in an additional group.
+    /// Returns the first client that reads a topic on a member's machine: the member, or `MEMBER+GROUP` in an additional group.
     pub fn consumer_of(&self, member: &str, topic: &str) -> String {
-        let mut additional = self.additional_groups.iter();
-        let group = additional.find(|(_, topics)| topics.iter().any(|own| own == topic));
-        group.map_or(member.to_owned(), |(group, _)| format!("{member}+{group}"))
+        let has_it = |topics: &[String]| topics.iter().any(|own| own == topic);
+        let group = self
+            .additional_groups
+            .iter()
+            .find(|(_, topics)| has_it(topics) && !has_it(&self.topics));
+        group.map_or(member.to_owned(), |(group, _)| Self::client_in(member, group))
+    }
+
+    /// Returns the name that a member has in an additional group.
+    pub fn client_in(member: &str, group: &str) -> String {
+        format!("{member}+{group}")
     }
 
     /// Returns a member's settings: the group's, with `{i}` expanded to the member's number, overridden by its own.

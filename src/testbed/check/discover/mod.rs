@@ -35,7 +35,7 @@ use std::{path::Path, sync::Arc};
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{ClientEvent, Loss, MachineEvent, PROGRAM_FAILED, ProgramEvent, Standing};
 use retrial_hunt::Find;
-use retrial_plan::{Discovery, Level, Plan, ServiceKind};
+use retrial_plan::{Discovery, GroupPlan, Level, Plan, ServiceKind};
 use retrial_scenario::{Scenario, Variables, to_toml};
 use retrial_trial::{Protocol, find_migrations, run_discovery, setup_of};
 
@@ -139,7 +139,7 @@ impl Search<'_> {
             service.only_logs = !is_alone
                 && !outputs.any(|output| *output.by == service.machine && looks_like_work(output));
             let has_joined = |group: &String| {
-                let client = format!("{}+{group}", service.machine);
+                let client = GroupPlan::client_in(&service.machine, group);
                 let mut own = trial.history.events.iter().filter(|event| *event.node == client);
                 own.any(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })))
             };
@@ -312,6 +312,15 @@ impl Search<'_> {
                     ));
                 }
             }
+            // A second reader whose id differs at each start, as for a broadcast, cannot be followed.
+            let main = Vec::from_iter(service.topics().cloned());
+            service.additional.retain(|(id, topics)| {
+                topics.iter().any(|topic| !main.contains(topic))
+                    || group
+                        .members
+                        .iter()
+                        .all(|member| has_read(&GroupPlan::client_in(member, id)))
+            });
             let has_failed = events().any(|event| {
                 calm.contains(&event.at)
                     && event.kind.is_error(PROGRAM_FAILED)

@@ -58,7 +58,7 @@ pub(super) struct Service {
     pub groups: SortedMap<String, SortedSet<String>>,
     /// The one that reads the most input.
     pub group: Option<String>,
-    /// The others that have input of their own, with that.
+    /// The others that read input, with its topics.
     pub additional: Vec<(String, Vec<String>)>,
     /// True if it is one of several, and the probes have made it write nothing but logs.
     pub only_logs: bool,
@@ -98,10 +98,12 @@ impl Service {
             .max_by_key(|(id, count)| (!id.is_empty(), *count));
         self.group = most.map(|(id, _)| id.clone());
         self.additional.clear();
-        for (id, topics) in self.groups.iter().filter(|(id, _)| !id.is_empty()) {
-            let own = topics
-                .iter()
-                .filter(|topic| gets(topic) && self.inputs().all(|taken| taken != *topic));
+        for (id, topics) in
+            self.groups.iter().filter(|(id, _)| !id.is_empty() && Some(*id) != self.group.as_ref())
+        {
+            let own = topics.iter().filter(|topic| {
+                gets(topic) || (may_get(topic) && self.topics().any(|main| main == *topic))
+            });
             let own = Vec::from_iter(own.cloned());
             self.additional.extend((!own.is_empty()).then(|| (id.clone(), own)));
         }

@@ -89,6 +89,16 @@ impl<'a> Model<'a> {
         self.history.setup.groups.get(group).map_or(&[], |group| &group.topics)
     }
 
+    /// True if an earlier group of the same process reads the partition too, and so has the effects of its records.
+    pub fn is_second_reader(&self, group: &str, partition: &TopicPartition) -> bool {
+        let setup = &self.history.setup;
+        let first = setup
+            .main_groups
+            .get(group)
+            .and_then(|main| setup.group_reading(main, &partition.topic.0));
+        first.is_some_and(|first| first != group)
+    }
+
     /// True if the record is readable at the group's isolation level.
     pub fn may_read(&self, group: &str, partition: &TopicPartition, offset: Offset) -> bool {
         let committed = self.history.setup.groups.get(group).is_some_and(|it| it.read_committed);

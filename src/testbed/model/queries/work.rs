@@ -132,7 +132,17 @@ impl<'a> Model<'a> {
     /// True if the group has moved past an offset and will not come back to it: it has committed a later one or, if it never
     /// commits, has had an effect for one.
     pub fn has_passed(&self, group: &str, partition: &TopicPartition, offset: Offset) -> bool {
-        let group = self.history.setup.group_reading(group, &partition.topic.0).unwrap_or(group);
+        let setup = &self.history.setup;
+        // Any reader in the process may be the one whose work is missing.
+        let mut others = setup.with_additional(group).filter(|other| {
+            self.topics_of(other).contains(&partition.topic.0)
+                && self.is_second_reader(other, partition)
+        });
+        if others.any(|other| self.last_commit(other, partition).is_some_and(|next| next <= offset))
+        {
+            return false;
+        }
+        let group = setup.group_reading(group, &partition.topic.0).unwrap_or(group);
         if self.commits.keys().any(|(it, _)| *it == group) {
             return self.last_commit(group, partition) > Some(offset);
         }

@@ -85,7 +85,7 @@ pub(super) fn group(
     true
 }
 
-/// Checks that each group has one program, and each topic of that program one group, which answers for its records.
+/// Checks that each group has one program, and topics that exist.
 fn additional_groups(
     plan: &GroupPlan,
     whole: &Plan,
@@ -93,7 +93,6 @@ fn additional_groups(
     at: Cursor<'_>,
     found: &mut Findings,
 ) {
-    let mut listed: Vec<_> = plan.topics.iter().collect();
     for (name, topics) in &plan.additional_groups {
         let owners =
             whole.groups.values().filter(|group| group.additional_groups.contains_key(name));
@@ -103,16 +102,13 @@ fn additional_groups(
             || whole.inputs.contains_key(name);
         if is_client || owners.count() > 1 {
             found.add(at.value(name), format!("the name `{name}` is already in use"));
+        } else if name.is_empty() {
+            found.add(at.value(name), "a group needs an id");
         } else if topics.is_empty() {
             found.add(at.value(name), format!("the group `{name}` has no topic"));
         }
         for (index, topic) in topics.iter().enumerate() {
             references.check(topic, at.item(name, index), &[Subject::Topic], found);
-            if listed.contains(&topic) {
-                let help = "list it once: its records owe the outputs of all groups that read it";
-                found.add(at.item(name, index), format!("`{topic}` is listed twice")).help(help);
-            }
-            listed.push(topic);
         }
     }
 }

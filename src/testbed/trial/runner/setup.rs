@@ -67,7 +67,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
     };
     for (main, group) in &plan.groups {
         for (name, topics) in &group.additional_groups {
-            let members = group.members.iter().map(|member| group.consumer_of(member, &topics[0]));
+            let members = group.members.iter().map(|member| GroupPlan::client_in(member, name));
             let additional = GroupSetup {
                 topics: topics.iter().map(|topic| topic.as_str().into()).collect(),
                 members: members.map(Into::into).collect(),

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use retrial_env::{Clock, Instant, Lock};
 use retrial_model::Timelines;
-use retrial_plan::Plan;
+use retrial_plan::{GroupPlan, Plan};
 
 use super::Progress;
 
@@ -66,10 +66,12 @@ impl Pacer {
         if turn == 0 {
             let mut consumers = Vec::new();
             for group in self.plan.groups.values().filter(|group| group.is_program()) {
-                for topic in self.plan.inputs_of(group) {
-                    consumers.extend(
-                        group.members.iter().map(|member| group.consumer_of(member, &topic)),
-                    );
+                for member in &group.members {
+                    let additional = group
+                        .additional_groups
+                        .keys()
+                        .map(|name| GroupPlan::client_in(member, name));
+                    consumers.extend(additional.chain([member.clone()]));
                 }
             }
             self.wait(clock, STARTS_WITHIN, |timelines, _| {

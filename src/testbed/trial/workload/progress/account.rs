@@ -132,12 +132,16 @@ impl Account {
         machines: &Machines,
     ) -> Option<String> {
         let live = || group.members.iter().filter(|member| machines.is_up(member));
-        group.additional_groups.values().flatten().find_map(|topic| {
+        let mut topics = group
+            .additional_groups
+            .iter()
+            .flat_map(|(name, topics)| topics.iter().map(move |topic| (name, topic)));
+        topics.find_map(|(name, topic)| {
             live().next()?;
             let partitions = self.partitions(topic, plan);
             let unread = partitions.iter().find(|partition| {
                 live().all(|member| {
-                    self.position(&group.consumer_of(member, topic), partition).is_none()
+                    self.position(&GroupPlan::client_in(member, name), partition).is_none()
                 })
             })?;
             Some(format!("no member reads {unread}"))
@@ -150,9 +154,10 @@ impl Account {
         group: &'g GroupPlan,
         member: &str,
     ) -> Option<&'g String> {
-        group.additional_groups.iter().find_map(|(name, topics)| {
-            self.is_outside(name, &group.consumer_of(member, &topics[0])).then_some(name)
-        })
+        group
+            .additional_groups
+            .keys()
+            .find(|name| self.is_outside(name, &GroupPlan::client_in(member, name)))
     }
 
     /// Returns why a share group is not finished: a record is in flight or unread, or a member is still processing.
