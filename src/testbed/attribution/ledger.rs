@@ -259,12 +259,17 @@ impl Ledger {
         all.for_each(|it| it.is_open &= it.machine != *machine);
     }
 
+    /// Returns its last write to the entry that an output changes.
+    pub fn last_write(&self, event: &Event, output: &Output) -> Option<usize> {
+        self.entries.get(&entry_key(event, output)?).copied()
+    }
+
     /// True if the store itself changes an entry that is in the ledger, because it has recovered.
     pub fn is_recovery(&self, event: &Event, output: &Output) -> bool {
-        let last = entry_key(event, output).and_then(|key| self.entries.get(&key));
+        let last = self.last_write(event, output);
         let is_lost = |output: &Output| matches!(output.change, Change::Lost(_));
         last.is_some_and(|it| {
-            is_lost(output) || output.by == event.node && is_lost(&self.writes[*it].output)
+            is_lost(output) || output.by == event.node && is_lost(&self.writes[it].output)
         })
     }
 

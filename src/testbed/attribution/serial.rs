@@ -110,6 +110,8 @@ pub struct SerialRun {
     pub(crate) samples: Vec<String>,
     /// The topics that any consumer in the program subscribes to.
     pub(crate) reads: BTreeSet<Arc<str>>,
+    /// The writes whose entries another program has changed afterwards.
+    overwritten: Vec<usize>,
     /// The virtual times of the first input, of the last, and of the end, in nanoseconds.
     pub(crate) times: [u64; 3],
 }
@@ -139,7 +141,7 @@ impl SerialRun {
             Some(group) => group.members.contains(machine),
             None => !plan.has_sink_at(machine),
         };
-        let (mut ledger, mut inputs) = (Ledger::default(), Vec::new());
+        let (mut ledger, mut inputs, mut overwritten) = (Ledger::default(), Vec::new(), Vec::new());
         for event in &history.events {
             match event.kind.program() {
                 Some(ProgramEvent::Input(input)) if is_own(&event.node) => {
@@ -171,6 +173,8 @@ impl SerialRun {
                         matches!(output.change, Change::Unknown(_)) && plan.has_sink_at(&output.by);
                     if is_of_store || is_own(&output.by) {
                         ledger.add_write(event, output);
+                    } else {
+                        overwritten.extend(ledger.last_write(event, output));
                     }
                 }
                 _ => {}
@@ -187,6 +191,7 @@ impl SerialRun {
         let end = history.events.last().map(|event| &event.at);
         SerialRun {
             samples: classes.iter().map(|class| class.sample(plan)).collect(),
+            overwritten,
             classes,
             reads: groups.flat_map(|group| group.topics.clone()).collect(),
             times: [inputs.first(), inputs.last(), end].map(|at| at.copied().unwrap_or(0)),
@@ -204,6 +209,12 @@ impl SerialRun {
 
     pub(crate) fn destinations(&self) -> BTreeSet<&Arc<str>> {
         self.ledger.writes.iter().map(|write| &write.output.destination).collect()
+    }
+
+    /// True unless another program is the last to change one of its entries at a destination.
+    pub(crate) fn writes_last(&self, name: &str) -> bool {
+        let mut overwritten = self.overwritten.iter().map(|index| &self.ledger.writes[*index]);
+        overwritten.all(|write| write.next.is_some() || *write.output.destination != *name)
     }
 
     /// Returns the inputs that a write is for: those that it names, or else the one that was being processed.

@@ -68,6 +68,8 @@ pub(crate) struct Destination {
     pub has_background: bool,
     /// The entries that exist before the first input, and that no input changes.
     pub initial: BTreeSet<Fields>,
+    /// See [`SerialRun::writes_last`].
+    pub writes_last: bool,
     pub is_topic: bool,
     /// True if it is on the member's own disk.
     pub is_local: bool,
@@ -486,6 +488,7 @@ impl Destination {
             mask,
             entries: contract.by_final_value.iter().any(is_named).then(Vec::new),
             has_background: contract.background.iter().any(is_named),
+            writes_last: run.writes_last(name),
             is_topic: writes().any(|write| write.output.medium == Medium::Topic),
             is_local: writes()
                 .any(|write| write.store == write.output.by && write.output.record.is_none()),

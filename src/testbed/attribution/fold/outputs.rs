@@ -29,9 +29,18 @@ impl Subject {
         let matched = declared.iter().rfind(|entry| is_visible && entry.is_match(output));
         let is_program =
             if self.is_group() { is_member } else { !self.plan.has_sink_at(&output.by) };
+        // Another program can undo its work, unless that has the last word in the serial run too.
+        let is_overwrite = !is_program
+            && !self.plan.has_sink_at(&output.by)
+            && self
+                .terms
+                .destinations
+                .get(&output.destination)
+                .is_some_and(|own| own.writes_last && own.entries.is_none())
+            && self.ledger.last_write(event, output).is_some();
         let is_compared = self.terms.has_serial_run
             && output.medium != Medium::View
-            && (is_program || self.ledger.is_recovery(event, output));
+            && (is_program || is_overwrite || self.ledger.is_recovery(event, output));
         let is_own = is_compared || matched.is_some() || (is_member && output.record.is_some());
         match &output.change {
             Change::Unknown(why) => {
@@ -47,7 +56,9 @@ impl Subject {
                 let is_read = topic.is_some_and(|it| self.reads.contains(it));
                 let eligible = match is_compared {
                     // A hand-written effect is not an alternative too.
-                    true if has_faults && matched.is_none() && !is_read => Eligible::Alternatives,
+                    true if has_faults && matched.is_none() && !is_read && !is_overwrite => {
+                        Eligible::Alternatives
+                    }
                     true => Eligible::Caused,
                     false => Eligible::HandWritten,
                 };

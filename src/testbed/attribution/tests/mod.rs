@@ -662,3 +662,20 @@ fn a_declared_effect_is_attributed_or_unknown() {
         assert_eq!(found.collect::<Vec<_>>().join(" "), expected, "{steps}");
     }
 }
+
+#[test]
+fn another_program_undoes_work_unless_it_writes_last_in_the_serial_run_too() {
+    let reset = "@other; table/1 id=order-1 status=new";
+    let last: Program = |number, _| format!("table/{number} id=order-{number} status=paid");
+    let first: Program = |number, _| {
+        format!(
+            "table/{number} id=order-{number} status=paid; @other; table/{number} id=order-{number} status=sent; @1"
+        )
+    };
+    let is_undone = |program: Program| {
+        let terms = Arc::new(terms(&proposal(&plan(""), program).contract, program));
+        let events = fold(&plan(""), Some(&terms), &(steps(program, &[0, 1, 2, 3], 0) + reset));
+        events.iter().any(|event| matches!(event, ProgramEvent::Retracted { .. }))
+    };
+    assert!(is_undone(last) && !is_undone(first));
+}

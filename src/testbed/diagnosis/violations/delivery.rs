@@ -93,6 +93,7 @@ pub(super) fn unprocessed<'a>(
     all: &[Unprocessed<'a>],
 ) -> Vec<Violation> {
     let describer = Describer::new(case, group, all[0].measure);
+    let works = std::cell::LazyCell::new(|| case.consumption.works(group));
     // Records that were skipped, and records with a cause of their own.
     let mut passed = SortedMap::new();
     let mut others: SortedMap<_, (Vec<Offset>, Reason)> = SortedMap::new();
@@ -102,6 +103,11 @@ pub(super) fn unprocessed<'a>(
         let (missed, became) = why_unprocessed(case, group, record, entry);
         let own = entry
             .and_then(|entry| why_row_missing(case, entry, missed.passed))
+            .or_else(|| {
+                // A program rightly skips a repetition of work that it has done, even if that was undone since.
+                let copies = works.get(&case.consumption.work_of(group, id))?;
+                copies.iter().find_map(|copy| why_row_missing(case, copy.entry, None))
+            })
             .or_else(|| why_lost_first(case, record, &missed))
             .or_else(|| why_output_missing(case, group, entry?, missed.passed))
             .or_else(|| why_output_differs(case, group, (partition, offset), effect))
