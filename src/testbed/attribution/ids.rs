@@ -48,6 +48,11 @@ impl Ids {
         }
     }
 
+    /// Removes the ids of this input.
+    pub fn remove(&mut self, work: Work) {
+        self.owners.retain(|_, owner| *owner != Some(work));
+    }
+
     /// Returns the words that several inputs have.
     pub fn shared(&self) -> impl Iterator<Item = &String> {
         self.owners.iter().filter(|(_, owner)| owner.is_none()).map(|(word, _)| word)

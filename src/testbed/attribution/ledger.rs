@@ -316,6 +316,11 @@ impl Ledger {
         content.fields.iter().flat_map(|it| self.ids.find(&it.value)).collect()
     }
 
+    /// True if an input has the id of another, which then owes the outputs with that id.
+    pub fn is_reply(&self, work: Work) -> bool {
+        self.named_in(&self.inputs[work].content).iter().any(|named| *named != work)
+    }
+
     /// Returns the one input whose whole payload is in the content, field by field. Such a copy needs no id.
     pub fn copied_in(&self, content: &Content) -> Option<Work> {
         let has: BTreeSet<_> =

@@ -264,8 +264,9 @@ impl Terms {
                 || templates
                     .any(|template| template.sample.as_ref().is_none_or(|own| own == sample))
         };
-        for (input, sample) in run.ledger.inputs.iter().zip(&run.samples).rev() {
-            if !has_work(sample) {
+        for (work, (input, sample)) in run.ledger.inputs.iter().zip(&run.samples).enumerate().rev()
+        {
+            if !has_work(sample) && !run.ledger.is_reply(work) {
                 let why = format!("it causes nothing that is compared (`{}`)", input.content);
                 all.insert(Untested::Sample(sample).to_string(), why);
             }

@@ -38,7 +38,7 @@ impl Subject {
                     if let Some(provenance) = provenance {
                         self.adopt(event, delivery, content, provenance);
                     }
-                    self.on_record(event, delivery, content);
+                    self.on_record(event, delivery, content, provenance);
                 }
             }
             (Source::Request(number), Role::Caller) if shares_hop => {
@@ -60,14 +60,21 @@ impl Subject {
         }
     }
 
-    pub(super) fn on_record(&mut self, event: &Event, delivery: &Delivery, content: &Content) {
+    fn on_record(
+        &mut self,
+        event: &Event,
+        delivery: &Delivery,
+        content: &Content,
+        provenance: Option<&Provenance>,
+    ) {
         let work = self.ledger.add_input(Origin::of(delivery), event.id, content);
         self.ledger.add_receipt(work, &event.node, delivery);
         let class = self.judge().class(work);
         let is_foreign = self.terms.has_serial_run && matches!(class, Class::Other(_));
-        if self.ledger.inputs[work].receipts.len() == 1
-            || (is_foreign && self.add_repetition(work, content))
-        {
+        let is_first = self.ledger.inputs[work].receipts.len() == 1;
+        if is_foreign && (is_first || self.add_repetition(work, content)) {
+            self.identify_foreign(work, content, provenance);
+        } else if is_first {
             self.identify(work);
         }
         self.attribute_early_writes(event, work);

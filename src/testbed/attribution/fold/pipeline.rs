@@ -8,7 +8,7 @@ use retrial_history::{Content, Delivery, Event, EventId, ProgramEvent, RecordId}
 
 use super::subject::Subject;
 use crate::{
-    ids::slots,
+    ids::{Work, slots},
     ledger::{Origin, Write},
     serial::Class,
 };
@@ -19,6 +19,8 @@ pub(super) enum Provenance {
     Repeats(RecordId, EventId),
     /// It is an alternative, or no input owes it. The sender's verdict covers it, and no serial run shows what it causes.
     Irregular,
+    /// It is for an input that owes other content. It gets no ids, so whatever it causes is an output too many.
+    Altered,
 }
 
 impl Subject {
@@ -37,7 +39,16 @@ impl Subject {
         {
             // Elsewhere, a regular output may count for no single input.
             let is_exact = !destination.has_totals() && !destination.has_background;
-            return is_exact.then_some(Provenance::Irregular);
+            let is_altered = own.is_empty()
+                && ledger
+                    .named_in(&write.output.content)
+                    .iter()
+                    .any(|work| !ledger.is_waived(*work));
+            return is_exact.then_some(if is_altered {
+                Provenance::Altered
+            } else {
+                Provenance::Irregular
+            });
         }
         let is_repeated = own.iter().all(|&(work, effect)| ledger.inputs[work].count(effect) > 1);
         let mut earlier = is_repeated.then(|| ledger.writes[..index].iter())?;
@@ -71,8 +82,8 @@ impl Subject {
                 self.emit(consumer, Some(*write), repeats);
             }
             // Every record owes a hand-written effect.
-            Provenance::Irregular if !self.terms.declared.is_empty() => {}
-            Provenance::Irregular => {
+            _ if !self.terms.declared.is_empty() => {}
+            Provenance::Irregular | Provenance::Altered => {
                 self.ledger.waived.insert(origin, None);
                 self.emit(consumer, Some(event.id), ProgramEvent::Waived { record, with: None });
             }
@@ -93,15 +104,35 @@ impl Subject {
             let lacks = self.owed(work).iter().any(|effect| input.count(*effect) == 0);
             (lacks && input.diverted_to.is_none()).then_some(input)
         })?;
-        let mut all = ledger.inputs.iter().enumerate();
-        let has_replies = all.any(|(work, input)| {
-            ledger.named_in(&input.content).iter().any(|named| *named != work)
-        });
+        let has_replies = (0..ledger.inputs.len()).any(|work| ledger.is_reply(work));
         has_replies.then(|| format!("{} has given up its work on {input}, and no serial run shows what is owed then. Leave out this fault with --skip", other.name))
     }
 
+    /// Gives another program's record its ids. Of two with the same id, the one that owes outputs has it.
+    pub(super) fn identify_foreign(
+        &mut self,
+        work: Work,
+        content: &Content,
+        provenance: Option<&Provenance>,
+    ) {
+        let named = self.ledger.named_in(content);
+        if self.ledger.is_waived(work)
+            && (!named.is_empty() || matches!(provenance, Some(Provenance::Altered)))
+        {
+            return;
+        }
+        for other in named {
+            if self.ledger.is_waived(other)
+                && self.ledger.inputs[other].topic() == self.ledger.inputs[work].topic()
+            {
+                self.ledger.ids.remove(other);
+            }
+        }
+        self.identify(work);
+    }
+
     /// Adds the words of a further record of an input, if they are new. Returns true if so.
-    pub(super) fn add_repetition(&mut self, work: crate::ids::Work, content: &Content) -> bool {
+    pub(super) fn add_repetition(&mut self, work: Work, content: &Content) -> bool {
         let input = &mut self.ledger.inputs[work];
         let words = (input.content != *content).then(|| slots(content));
         let new = words.filter(|words| !input.repetitions.contains(words));

@@ -18,8 +18,7 @@ use crate::{
 };
 
 const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing. Put {uuid} or {id} into a field of the records that reaches it";
-pub(super) const IS_NOT_GENERATED: &str =
-    "its input comes from a real program, and not every record causes the same outputs with its id";
+pub(super) const IS_NOT_GENERATED: &str = "its input comes from a real program, and not every record causes the same outputs with an id of its own. Check this program alone, with samples";
 const DEPENDS_ON_ORDER: &str = "records with different keys overwrite one entry, so no final value is the right one. Let the key of the records select the entry";
 
 /// Why a destination cannot be compared.
