@@ -268,9 +268,15 @@ impl<'p> Draft<'p> {
                 .waive
                 .insert(pattern, "a state store, which is judged by its changelog".into());
         }
+        let fed = self.services.len() > 1 && self.program.request.is_none();
+        for relay in self.services.iter().filter(|service| fed && service.group.is_none()) {
+            let why = "it reads no topic, so a record that it drops would not show. Declare its [inputs] in a scenario";
+            contract
+                .untested
+                .insert(Untested::Input(&format!("of {}", relay.label)).to_string(), why.into());
+        }
         for name in self.unobserved() {
-            let why =
-                "it writes nothing but logs, so name the line that shows its work with --line";
+            let why = "it writes nothing but logs and caches, so name the line that shows its work with --line";
             contract.untested.insert(Untested::Group(&name).to_string(), why.into());
         }
         for (what, why, is_chosen) in self.left_out() {

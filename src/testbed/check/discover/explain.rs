@@ -342,8 +342,17 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
         ));
     }
     for (index, chain) in draft.input.chains.iter().enumerate() {
-        let fields =
-            draft.input.best(index).map(|it| it.0.fields.join(", ")).filter(|it| !it.is_empty());
+        let fields = draft
+            .input
+            .best(index)
+            .map(|(Variant { fields, .. }, _)| {
+                let firsts = fields
+                    .iter()
+                    .enumerate()
+                    .filter(|(index, name)| !fields[..*index].contains(name));
+                Vec::from_iter(firsts.map(|(_, name)| &**name)).join(", ")
+            })
+            .filter(|names| !names.is_empty());
         let note = fields.map(|it| format!("Varied in {}: {it}", chain.origins()));
         notes.extend(note.filter(|it| !notes.contains(it)));
         notes.extend(

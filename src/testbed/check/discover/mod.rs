@@ -32,6 +32,7 @@ mod variants;
 
 use std::{path::Path, sync::Arc};
 
+use retrial_attribution::hint;
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{ClientEvent, Loss, MachineEvent, PROGRAM_FAILED, ProgramEvent, Standing};
 use retrial_hunt::Find;
@@ -51,7 +52,6 @@ pub use self::samples::{Request, Response, Sample};
 use self::services::HOST;
 pub use self::services::Selection;
 use self::variants::Chain;
-use crate::outputs::looks_like_work;
 use crate::stage::{Serial, base_plan, economise, paced};
 
 /// The most trials of a discovery.
@@ -137,7 +137,7 @@ impl Search<'_> {
             let service = &mut self.draft.services[index];
             let mut outputs = trial.history.events.iter().filter_map(|event| event.kind.output());
             service.only_logs = !is_alone
-                && !outputs.any(|output| *output.by == service.machine && looks_like_work(output));
+                && !outputs.any(|output| *output.by == service.machine && hint(output).is_none());
             let has_joined = |group: &String| {
                 let client = GroupPlan::client_in(&service.machine, group);
                 let mut own = trial.history.events.iter().filter(|event| *event.node == client);
@@ -264,7 +264,15 @@ impl Search<'_> {
             draft.input.learn(&trial, start);
             let problem = obstacle(draft, &trial, start);
             let has_erred = problem.is_some() || draft.input.lasting_error().is_some();
-            if has_erred && before != (draft.peers.handshakes.len(), draft.topic_count()) {
+            // A consumer finds a topic only minutes after another program has created it.
+            let is_waiting = draft.services.len() > 1
+                && draft
+                    .services
+                    .iter()
+                    .any(|service| service.groups.is_empty() && service.written.is_empty());
+            if (has_erred || is_waiting)
+                && before != (draft.peers.handshakes.len(), draft.topic_count())
+            {
                 draft.input.reset();
             } else if problem.is_some() || !draft.input.needs_trial() {
                 require_known_peers(draft)?;
@@ -550,6 +558,10 @@ fn obstacle_at_start(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Pro
     let is_reading = draft.groups().next().is_some();
     let (what, help) = match (&trial.end, failure(trial, 0), &draft.program.request) {
         (_, Some((at, why)), request) if at < start || (!is_reading && request.is_none()) => (format!("{} failed at its start: {why}", failed_program(draft, trial)), help),
+        (TrialEnd::SetupFailed { client, .. }, _, Some(request)) if client == HOST && draft.services.len() > 1 => {
+            let help = "make the name of the web service the host in --request";
+            (format!("the service {} does not listen on port {}", draft.services[0].label, request.call.port), help.into())
+        }
         (TrialEnd::SetupFailed { client, .. }, _, Some(request)) if client == HOST => {
             (format!("the program does not listen on port {}", request.call.port), "correct the port in --request".into())
         }

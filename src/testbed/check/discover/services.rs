@@ -35,7 +35,15 @@ impl FromStr for Selection {
         let split = |line| shlex::split(line).filter(|words| !words.is_empty());
         let command =
             line.map(|line| split(line).ok_or("the command is empty, or has an open quote"));
-        Ok(Selection { name: name.to_owned(), command: command.transpose()? })
+        let command = command.transpose()?;
+        let is_operator = |word: &String| ["&&", "||", "|", ";"].contains(&&**word);
+        if command
+            .as_ref()
+            .is_some_and(|words| words[0].contains('=') || words.iter().any(is_operator))
+        {
+            return Err("no shell runs the command: write NAME=sh -c \"...\"");
+        }
+        Ok(Selection { name: name.to_owned(), command })
     }
 }
 
@@ -60,7 +68,7 @@ pub(super) struct Service {
     pub group: Option<String>,
     /// The others that read input, with its topics.
     pub additional: Vec<(String, Vec<String>)>,
-    /// True if it is one of several, and the probes have made it write nothing but logs.
+    /// True if it is one of several, and the probes have made it write nothing but logs and caches.
     pub only_logs: bool,
     /// Why it has only one member.
     pub alone: Option<&'static str>,
