@@ -105,7 +105,7 @@ impl Subject {
             (lacks && input.diverted_to.is_none()).then_some(input)
         })?;
         let has_replies = (0..ledger.inputs.len()).any(|work| ledger.is_reply(work));
-        has_replies.then(|| format!("{} has given up its work on {input}, and no serial run shows what is owed then. Leave out this fault with --skip", other.name))
+        has_replies.then(|| format!("{} has given up its work on {input}, and no serial run shows what is owed then. Leave out this fault with `retrial check --skip`", other.name))
     }
 
     /// Gives another program's record its ids. Of two with the same id, the one that owes outputs has it.

@@ -136,7 +136,7 @@ impl Subject {
 let mut same = others.iter().copied().filter(|work| story(*work) == story(diverted));
 let other = same.find(|work| has_deviated || self.owed(*work).iter().any(|effect| inputs[*work].count(*effect) == 0))?;
 Some(format!(
-"{} was diverted, and no serial run shows what {} owes without it. Leave out this fault with --skip, or give the samples different ids",
+"{} was diverted, and no serial run shows what {} owes without it. Leave out this fault with `retrial check --skip`, or give the samples different ids",
 inputs[diverted], inputs[other]))
 })
     }
