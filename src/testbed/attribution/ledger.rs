@@ -336,7 +336,7 @@ impl Ledger {
     }
 }
 
-fn entry_key(event: &Event, output: &Output) -> Option<EntryKey> {
+pub(crate) fn entry_key(event: &Event, output: &Output) -> Option<EntryKey> {
     let store = output.record.is_none().then(|| event.node.clone());
     Some((store, output.destination.clone(), output.change.key()?.clone()))
 }

@@ -11,7 +11,7 @@ use retrial_plan::{ContractPlan, Plan, is_changelog};
 use crate::{
     ids::{Ids, Work, is_unmistakable, words},
     items::{Fields, Item},
-    ledger::{DELETED, Given, Ledger, Origin, Write},
+    ledger::{DELETED, Given, Ledger, Origin, Write, entry_key},
 };
 
 /// The inputs that owe the same.
@@ -112,6 +112,8 @@ pub struct SerialRun {
     pub(crate) reads: BTreeSet<Arc<str>>,
     /// The writes whose entries another program has changed afterwards.
     overwritten: Vec<usize>,
+    /// The writes to entries that another program has changed before.
+    overwriting: Vec<usize>,
     /// The virtual times of the first input, of the last, and of the end, in nanoseconds.
     pub(crate) times: [u64; 3],
 }
@@ -142,6 +144,7 @@ impl SerialRun {
             None => !plan.has_sink_at(machine),
         };
         let (mut ledger, mut inputs, mut overwritten) = (Ledger::default(), Vec::new(), Vec::new());
+        let (mut foreign, mut overwriting) = (BTreeSet::new(), Vec::new());
         for event in &history.events {
             match event.kind.program() {
                 Some(ProgramEvent::Input(input)) if is_own(&event.node) => {
@@ -171,9 +174,13 @@ impl SerialRun {
                 Some(ProgramEvent::Output(output)) if output.medium != Medium::View => {
                     let is_of_store =
                         matches!(output.change, Change::Unknown(_)) && plan.has_sink_at(&output.by);
+                    let entry = entry_key(event, output);
                     if is_of_store || is_own(&output.by) {
-                        ledger.add_write(event, output);
+                        let index = ledger.add_write(event, output);
+                        overwriting
+                            .extend(entry.filter(|entry| foreign.contains(entry)).map(|_| index));
                     } else {
+                        foreign.extend(entry.filter(|_| !plan.has_sink_at(&output.by)));
                         overwritten.extend(ledger.last_write(event, output));
                     }
                 }
@@ -192,6 +199,7 @@ impl SerialRun {
         SerialRun {
             samples: classes.iter().map(|class| class.sample(plan)).collect(),
             overwritten,
+            overwriting,
             classes,
             reads: groups.flat_map(|group| group.topics.clone()).collect(),
             times: [inputs.first(), inputs.last(), end].map(|at| at.copied().unwrap_or(0)),
@@ -215,6 +223,16 @@ impl SerialRun {
     pub(crate) fn writes_last(&self, name: &str) -> bool {
         let mut overwritten = self.overwritten.iter().map(|index| &self.ledger.writes[*index]);
         overwritten.all(|write| write.next.is_some() || *write.output.destination != *name)
+    }
+
+    /// True if it is the last to change an entry of a destination that another program has changed.
+    pub(crate) fn overwrites_other(&self, name: &str) -> bool {
+        self.overwriting.iter().any(|index| {
+            let write = &self.ledger.writes[*index];
+            write.next.is_none()
+                && *write.output.destination == *name
+                && !self.overwritten.contains(index)
+        })
     }
 
     /// Returns the inputs that a write is for: those that it names, or else the one that was being processed.

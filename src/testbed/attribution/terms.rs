@@ -264,9 +264,17 @@ impl Terms {
                 || templates
                     .any(|template| template.sample.as_ref().is_none_or(|own| own == sample))
         };
-        for (work, (input, sample)) in run.ledger.inputs.iter().zip(&run.samples).enumerate().rev()
-        {
-            if !has_work(sample) && !run.ledger.is_reply(work) {
+        // What a reply causes is owed by the record whose id it has.
+        let compared = run
+            .ledger
+            .writes
+            .iter()
+            .filter(|write| self.destinations.contains_key(&write.output.destination));
+        let replies =
+            compared.filter_map(|write| write.during).filter(|work| run.ledger.is_reply(*work));
+        let indirect = BTreeSet::from_iter(replies.map(|work| &run.samples[work]));
+        for (input, sample) in run.ledger.inputs.iter().zip(&run.samples).rev() {
+            if !has_work(sample) && !indirect.contains(sample) {
                 let why = format!("it causes nothing that is compared (`{}`)", input.content);
                 all.insert(Untested::Sample(sample).to_string(), why);
             }
@@ -275,6 +283,11 @@ impl Terms {
             self.required().filter(|destination| destination.is_unchanged)
         {
             all.insert(Untested::Unchanged(name).to_string(), describe_unchanged(name));
+        }
+        let unguarded = self.required().filter(|own| !own.writes_last || own.entries.is_some());
+        for Destination { name, .. } in unguarded.filter(|own| run.overwrites_other(&own.name)) {
+            let why = "it overwrites entries of another service there, and a late write of that one would not show";
+            all.insert(Untested::Writers(name).to_string(), why.into());
         }
         all.retain(|what, _| {
             setup.contract.waiver(what).is_none() && setup.select(Some(what)).next().is_none()

@@ -77,6 +77,9 @@ impl Judgement {
 /// A crash loop also stops the work that a program has stored for later, so the history cannot tell that from a loss.
 const CRASH_LOOP: &str = "committed records lack an output while the program is in a crash loop at a bad record. They are lost, \
     unless it has stored them for later, as in an outbox. Let it get past that record, or leave out this fault with --skip";
+/// The history does not show which group of a process writes which output.
+const TWO_READERS: &str = "records lack an output, and one of two groups that read them has stopped at a bad record. The \
+    other may have lost them. Let both get past that record, or leave out this fault with --skip";
 const STATE_REMEDY: &str = "Compare the state with the duplicates and losses of the same trial.";
 
 /// True if the check injects faults into this group or producer: any real program, or without those any simulated client.
@@ -271,6 +274,16 @@ impl<'t> Judge<'t> {
                 && [Symptom::Stall, Symptom::Hang].iter().all(|it| !self.found(*it, of).is_empty()))
     }
 
+    /// True if missing work counts as waiting only because a second reader has not passed it.
+    fn waits_for_second_reader(&self, of: &str) -> bool {
+        let model = || self.model.get_or_init(|| Model::of(&self.trial.history));
+        let waiting =
+            self.found(Symptom::Loss, of).into_iter().filter(|missing| self.waits(of, missing));
+        waiting
+            .flat_map(|missing| &missing.records)
+            .any(|record| model().has_first_reader_passed(of, &record.partition, record.offset))
+    }
+
     fn is_in_crash_loop(&self, of: &str) -> bool {
         let mut stalls = self.found(Symptom::Stall, of).into_iter();
         self.is_stalled(of) && stalls.any(|stall| stall.cause == Cause::ProgramFailed)
@@ -342,6 +355,14 @@ impl<'t> Judge<'t> {
                         && self.is_in_crash_loop(of) =>
                 {
                     Judgement::Unknown(CRASH_LOOP.to_owned())
+                }
+                (_, Judgement::Holds)
+                    if symptom == Loss
+                        && is_last
+                        && blocked.is_some()
+                        && self.waits_for_second_reader(of) =>
+                {
+                    Judgement::Unknown(TWO_READERS.to_owned())
                 }
                 (_, Judgement::Holds | Judgement::Vacuous(_))
                     if questions.iter().any(|question| claim.depends_on(question)) =>

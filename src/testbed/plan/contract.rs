@@ -222,6 +222,10 @@ pub enum Untested<'n> {
     Rejection(&'n str),
     /// A story whose later part is read before its part in this topic.
     Lag(&'n str),
+    /// The order in which two services write the entries of this output.
+    Writers(&'n str),
+    /// What a service does about the alternatives that another sends to this topic.
+    Alternatives(&'n str),
 }
 
 impl Untested<'_> {
@@ -242,6 +246,8 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Sample(sample) => write!(f, "sample {sample}"),
             Untested::Gaps(output) => write!(f, "gaps in {output}"),
             Untested::Unchanged(output) => write!(f, "overwriting {output}"),
+            Untested::Writers(output) => write!(f, "order of writers at {output}"),
+            Untested::Alternatives(topic) => write!(f, "alternatives in {topic}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
             Untested::Rejection(output) => write!(f, "rejection by {output}"),
         }

@@ -4,7 +4,8 @@
 //! to one from end to end, because the receiver adopts what the sender's judge has found: two records that count as the same
 //! output of the same input are one piece of work.
 
-use retrial_history::{Content, Delivery, Event, EventId, ProgramEvent, RecordId};
+use retrial_history::{Content, Delivery, Event, EventId, ProgramEvent, Question, RecordId};
+use retrial_plan::Untested;
 
 use super::subject::Subject;
 use crate::{
@@ -17,7 +18,9 @@ use crate::{
 pub(super) enum Provenance {
     /// It repeats this record, by this write.
     Repeats(RecordId, EventId),
-    /// It is an alternative, or no input owes it. The sender's verdict covers it, and no serial run shows what it causes.
+    /// It is an alternative. No serial run shows what it causes, so that is a question.
+    Alternative,
+    /// No input owes it. The sender's verdict covers it, and no serial run shows what it causes.
     Irregular,
     /// It is for an input that owes other content. It gets no ids, so whatever it causes is an output too many.
     Altered,
@@ -46,6 +49,8 @@ impl Subject {
                     .any(|work| !ledger.is_waived(*work));
             return is_exact.then_some(if is_altered {
                 Provenance::Altered
+            } else if own.iter().any(|(work, _)| !ledger.is_waived(*work)) {
+                Provenance::Alternative
             } else {
                 Provenance::Irregular
             });
@@ -83,7 +88,17 @@ impl Subject {
             }
             // Every record owes a hand-written effect.
             _ if !self.terms.declared.is_empty() => {}
-            Provenance::Irregular | Provenance::Altered => {
+            Provenance::Alternative | Provenance::Irregular | Provenance::Altered => {
+                let name = Untested::Alternatives(topic).to_string();
+                if matches!(provenance, Provenance::Alternative)
+                    && self.terms.setup.contract.waiver(&name).is_none()
+                {
+                    let why = format!(
+                        "no serial run shows what `{content}` must cause. Check this service alone, with that as a sample"
+                    );
+                    let question = Question::untested(&self.name, name, &why);
+                    self.emit(None, Some(event.id), ProgramEvent::Asked(question.into()));
+                }
                 self.ledger.waived.insert(origin, None);
                 self.emit(consumer, Some(event.id), ProgramEvent::Waived { record, with: None });
             }

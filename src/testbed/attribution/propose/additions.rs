@@ -4,19 +4,15 @@
 use retrial_history::{Field, Medium, Output};
 use retrial_plan::Alternative;
 
-use super::hints::hint;
+use super::hints::{FAILURES, hint, is_failure};
 use crate::{
-    ids::{Work, has_digit},
+    ids::Work,
     items::{Item, MASKED},
     judge::{Judge, Proposer},
     ledger::last_name,
-    template::{Template, is_null, words},
+    template::{Template, is_null},
     terms::Destination,
 };
-
-/// The beginnings of the words by which a result reports a failure.
-const FAILURES: [&str; 9] =
-    ["fail", "error", "reject", "declin", "cancel", "abort", "unavail", "timeout", "dead"];
 
 /// The parts of the names of fields that count attempts.
 const ATTEMPTS: [&str; 4] = ["attempt", "retry", "retries", "deliverycount"];
@@ -140,7 +136,6 @@ fn alternatives(judge: &Judge<'_>, output: &Output, item: &Item, work: Work) -> 
 
 /// Returns the fields by which an item reports a failure, unless its destination has such fields anyway.
 fn failure(destination: &Destination, item: &Item) -> Template {
-    let reports_failure = |value: &String| matches!(words(value)[..], [word] if !has_digit(word) && FAILURES.iter().any(|mark| word.to_lowercase().contains(mark)));
     let is_usual = |name: &String, value: &String| {
         destination.templates.iter().all(|cause| cause.content.get(name) == Some(value))
     };
@@ -152,9 +147,7 @@ fn failure(destination: &Destination, item: &Item) -> Template {
             && usual.all(|value| is_null(value))
     };
     let fields = item.fields.iter().filter_map(|(name, value)| match () {
-        () if reports_failure(value) && !is_usual(name, value) => {
-            Some((name.clone(), value.clone()))
-        }
+        () if is_failure(value) && !is_usual(name, value) => Some((name.clone(), value.clone())),
         () => explains_failure(name, value).then(|| (name.clone(), MASKED.to_owned())),
     });
     fields.collect()

@@ -5,7 +5,14 @@ use std::{collections::BTreeSet, sync::Arc};
 use retrial_history::{Field, Medium, Output};
 use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
 
-use crate::{items::payload, judge::lower_words, ledger::last_name, serial::SerialRun};
+use crate::{
+    ids::has_digit,
+    items::payload,
+    judge::lower_words,
+    ledger::{Given, last_name},
+    serial::SerialRun,
+    template::words,
+};
 
 pub(super) const LOOKUP: &str = "a lookup";
 pub(super) const LOG: &str = "a log";
@@ -16,6 +23,15 @@ const DEAD_LETTERS: [&str; 7] =
 /// The further words that mark a rejection in a printed line, or in the name of a program's only output.
 const COMPLAINTS: [&str; 7] =
     ["skipped", "skipping", "failed", "error", "errors", "warn", "warning"];
+
+/// The beginnings of the words by which a result reports a failure.
+pub(super) const FAILURES: [&str; 9] =
+    ["fail", "error", "reject", "declin", "cancel", "abort", "unavail", "timeout", "dead"];
+
+/// True if a value is one word that reports a failure.
+pub(super) fn is_failure(value: &str) -> bool {
+    matches!(words(value)[..], [word] if !has_digit(word) && FAILURES.iter().any(|mark| word.to_lowercase().contains(mark)))
+}
 
 /// Returns what an output looks like, if that is something which programs often lose on purpose: `a cache`.
 pub fn hint(output: &Output) -> Option<&'static str> {
@@ -178,7 +194,24 @@ pub(super) fn rejection(
         let why = format!("it reaches {}, so the program may have rejected it", cause.output);
         contract.waiver(&name).is_none().then_some((name, why))
     });
-    let rejected: Vec<_> = rejected.collect();
+    let mut rejected: Vec<_> = rejected.collect();
+    let status = |(sample, input): (&String, &Given)| {
+        let own = required.iter().filter(|cause| cause.sample.as_ref() == Some(sample));
+        let copied = lower_words(input.content.fields.iter().map(|field| &*field.value));
+        let mut values =
+            own.flat_map(|cause| cause.content.values()).map(|value| value.to_lowercase());
+        values.find(|value| {
+            (DEAD_LETTERS.contains(&&**value) || is_failure(value))
+                && !copied.iter().any(|word| is_failure(word) || word == value)
+        })
+    };
+    let statuses: Option<Vec<_>> = run.samples.iter().zip(&run.ledger.inputs).map(status).collect();
+    if let Some([status, ..]) = statuses.as_deref() {
+        let why = format!(
+            "each sample causes an output that says `{status}`, so the program may have rejected them all"
+        );
+        rejected.push((Untested::Sample("that succeeds").to_string(), why));
+    }
     contract.untested.extend(rejected);
     None
 }

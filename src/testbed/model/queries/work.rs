@@ -142,7 +142,17 @@ impl<'a> Model<'a> {
         {
             return false;
         }
-        let group = setup.group_reading(group, &partition.topic.0).unwrap_or(group);
+        self.has_first_reader_passed(group, partition, offset)
+    }
+
+    /// Like [`Self::has_passed`], whatever the further readers of that topic in the process have done.
+    pub fn has_first_reader_passed(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> bool {
+        let group = self.history.setup.group_reading(group, &partition.topic.0).unwrap_or(group);
         if self.commits.keys().any(|(it, _)| *it == group) {
             return self.last_commit(group, partition) > Some(offset);
         }
