@@ -7,9 +7,11 @@ use std::{
     sync::Arc,
 };
 
+use indexmap::IndexMap;
 use retrial_history::{
     Change, Content, Delivery, Event, EventId, Field, NodeName, Output, RecordId,
 };
+use retrial_plan::ContractPlan;
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -90,6 +92,11 @@ impl Given {
 
     pub fn count(&self, effect: usize) -> usize {
         self.counts.get(&effect).copied().unwrap_or(0)
+    }
+
+    /// Returns the fields of a record's key.
+    pub fn key(&self) -> impl Iterator<Item = &Field> {
+        self.content.fields.iter().filter(|field| field.name.starts_with(Field::KEY))
     }
 
     /// Returns the topic of a record.
@@ -193,6 +200,8 @@ pub(crate) struct Ledger {
     pub waived: HashMap<Origin, Option<retrial_plan::Irregularity>>,
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
+    /// See [`ContractPlan::merged`].
+    merged: IndexMap<String, Vec<String>>,
 }
 
 impl Ledger {
@@ -261,7 +270,7 @@ impl Ledger {
 
     /// Returns its last write to the entry that an output changes.
     pub fn last_write(&self, event: &Event, output: &Output) -> Option<usize> {
-        self.entries.get(&entry_key(event, output)?).copied()
+        self.entries.get(&entry_key(&event.node, output)?).copied()
     }
 
     /// True if the store itself changes an entry that is in the ledger, because it has recovered.
@@ -276,12 +285,6 @@ impl Ledger {
     /// Adds a write, and returns its index.
     pub fn add_write(&mut self, event: &Event, output: &Arc<Output>) -> usize {
         let index = self.writes.len();
-        let previous = entry_key(event, output).and_then(|key| self.entries.insert(key, index));
-        let mut has_been_set = matches!(output.change, Change::Set(_));
-        if let Some(previous) = previous {
-            self.writes[previous].next = Some(index);
-            has_been_set |= self.writes[previous].has_been_set;
-        }
         self.sent.extend(output.record.clone().map(|record| (record, index)));
         self.writes.push(Write {
             event: event.id,
@@ -289,14 +292,51 @@ impl Ledger {
             store: event.node.clone(),
             output: Arc::clone(output),
             during: self.inputs.len().checked_sub(1),
-            previous,
+            previous: None,
             next: None,
-            has_been_set,
+            has_been_set: false,
             credits: Vec::new(),
             assumptions: Vec::new(),
             unmatched: Vec::new(),
         });
+        self.link(index);
         index
+    }
+
+    /// Makes a write the last of its entry.
+    fn link(&mut self, index: usize) {
+        let write = &mut self.writes[index];
+        let identifying = self
+            .merged
+            .get(&*write.output.destination)
+            .filter(|_| write.output.change == Change::Append);
+        if let Some(key) = identifying.and_then(|names| identity(&write.output.content, names)) {
+            let has_value = write
+                .output
+                .content
+                .fields
+                .iter()
+                .any(|field| field.name.starts_with(Field::VALUE));
+            Arc::make_mut(&mut write.output).change =
+                if has_value { Change::Set(key) } else { Change::Delete(key) };
+        }
+        write.previous =
+            entry_key(&write.store, &write.output).and_then(|key| self.entries.insert(key, index));
+        write.has_been_set = matches!(write.output.change, Change::Set(_));
+        if let Some(previous) = write.previous {
+            self.writes[previous].next = Some(index);
+            self.writes[index].has_been_set |= self.writes[previous].has_been_set;
+        }
+    }
+
+    /// Makes entries of the past and future records in the `merged` topics of a contract.
+    pub fn merge(&mut self, contract: &ContractPlan) {
+        self.merged.clone_from(&contract.merged);
+        for index in 0..self.writes.len() {
+            if self.writes[index].output.change == Change::Append {
+                self.link(index);
+            }
+        }
     }
 
     /// Returns the writes to a destination.
@@ -336,8 +376,22 @@ impl Ledger {
     }
 }
 
-pub(crate) fn entry_key(event: &Event, output: &Output) -> Option<EntryKey> {
-    let store = output.record.is_none().then(|| event.node.clone());
+/// Returns the key of a record together with these further fields; `None` if it has no key.
+pub(crate) fn identity(content: &Content, names: &[String]) -> Option<Arc<str>> {
+    let is_key = |field: &Field| field.name.starts_with(Field::KEY);
+    let own = content
+        .fields
+        .iter()
+        .filter(|field| is_key(field) || names.iter().any(|name| **name == *field.name));
+    content
+        .fields
+        .iter()
+        .any(is_key)
+        .then(|| Vec::from_iter(own.map(|field| &*field.value)).join("\0").into())
+}
+
+pub(crate) fn entry_key(store: &NodeName, output: &Output) -> Option<EntryKey> {
+    let store = output.record.is_none().then(|| store.clone());
     Some((store, output.destination.clone(), output.change.key()?.clone()))
 }
 

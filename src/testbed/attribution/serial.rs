@@ -5,8 +5,8 @@ use std::{
     sync::Arc,
 };
 
-use retrial_history::{Change, Content, Field, History, Medium, Output, ProgramEvent, Source};
-use retrial_plan::{ContractPlan, Plan, is_changelog};
+use retrial_history::{Change, Field, History, Medium, Output, ProgramEvent, Source};
+use retrial_plan::{ContractPlan, Plan};
 
 use crate::{
     ids::{Ids, Work, is_unmistakable, words},
@@ -72,36 +72,6 @@ impl Class {
 /// The most records of a key whose state is compared only after the last of them.
 const MAX_STORY: usize = 8;
 
-/// Gives each write to a changelog the last record of its key as its cause, if that key's story is short.
-///
-/// A state store is flushed at a commit, so neither the record in hand nor the intermediate values mean anything. The value
-/// after the whole story is the same for any timing.
-fn assign_flushes(ledger: &mut Ledger) {
-    let key = |content: &Content| {
-        let fields = content.fields.iter().filter(|field| field.name.starts_with(Field::KEY));
-        BTreeSet::from_iter(fields.flat_map(|field| words(&field.value)).map(str::to_owned))
-    };
-    let mut stories: BTreeMap<_, Vec<Work>> = BTreeMap::new();
-    for (work, input) in ledger.inputs.iter().enumerate() {
-        stories.entry(key(&input.content)).or_default().push(work);
-    }
-    stories.retain(|key, story| {
-        key.iter().any(|word| is_unmistakable(word)) && story.len() <= MAX_STORY
-    });
-    for write in ledger.writes.iter_mut().filter(|write| is_flushed(&write.output.destination)) {
-        let own = key(&write.output.content);
-        let mut matching = stories.iter().filter(|(key, _)| key.is_subset(&own));
-        if let (Some((_, story)), None) = (matching.next(), matching.next()) {
-            write.during = story.last().copied();
-        }
-    }
-}
-
-/// True for the destination of a changelog.
-pub(crate) fn is_flushed(destination: &str) -> bool {
-    destination.strip_prefix("topic ").is_some_and(is_changelog)
-}
-
 /// The inputs and writes of a group or a caller in a trial without faults.
 pub struct SerialRun {
     pub(crate) ledger: Ledger,
@@ -114,6 +84,10 @@ pub struct SerialRun {
     overwritten: Vec<usize>,
     /// The writes to entries that another program has changed before.
     overwriting: Vec<usize>,
+    /// The inputs whose work shows in a merged update, together with that of their story.
+    pub(crate) merged: BTreeSet<Work>,
+    /// See [`Plan::has_event_time`].
+    has_event_time: bool,
     /// The virtual times of the first input, of the last, and of the end, in nanoseconds.
     pub(crate) times: [u64; 3],
 }
@@ -174,7 +148,7 @@ impl SerialRun {
                 Some(ProgramEvent::Output(output)) if output.medium != Medium::View => {
                     let is_of_store =
                         matches!(output.change, Change::Unknown(_)) && plan.has_sink_at(&output.by);
-                    let entry = entry_key(event, output);
+                    let entry = entry_key(&event.node, output);
                     if is_of_store || is_own(&output.by) {
                         let index = ledger.add_write(event, output);
                         overwriting
@@ -187,7 +161,7 @@ impl SerialRun {
                 _ => {}
             }
         }
-        assign_flushes(&mut ledger);
+
         let is_inside = |client: &Arc<str>| {
             let machine = client.split('+').next();
             group.is_some_and(|group| group.members.iter().any(|member| machine == Some(member)))
@@ -200,6 +174,8 @@ impl SerialRun {
             samples: classes.iter().map(|class| class.sample(plan)).collect(),
             overwritten,
             overwriting,
+            merged: BTreeSet::new(),
+            has_event_time: plan.has_event_time(),
             classes,
             reads: groups.flat_map(|group| group.topics.clone()).collect(),
             times: [inputs.first(), inputs.last(), end].map(|at| at.copied().unwrap_or(0)),
@@ -212,6 +188,45 @@ impl SerialRun {
         self.ledger.ids = Ids::default();
         for (work, sample) in self.samples.iter().enumerate() {
             self.ledger.identify(work, contract.ids.get(sample).map_or(&[], Vec::as_slice));
+        }
+    }
+
+    /// Applies [`ContractPlan::merged`]. Updates are flushed at a commit, so neither the record in hand nor an intermediate
+    /// value means anything. The value after a whole story is the same for any timing, so its last record is the cause.
+    pub(crate) fn merge(&mut self, contract: &ContractPlan) {
+        if contract.merged.is_empty() {
+            return;
+        }
+        self.ledger.merge(contract);
+        let mut stories: BTreeMap<&str, BTreeSet<Work>> = BTreeMap::new();
+        for (work, input) in self.ledger.inputs.iter().enumerate() {
+            for word in input.slots().values().filter(|word| is_unmistakable(word)) {
+                stories.entry(word).or_default().insert(work);
+            }
+        }
+        for write in self
+            .ledger
+            .writes
+            .iter_mut()
+            .filter(|write| contract.merged.contains_key(&*write.output.destination))
+        {
+            let key = write
+                .output
+                .content
+                .fields
+                .iter()
+                .filter(|field| field.name.starts_with(Field::KEY));
+            let own =
+                key.flat_map(|field| words(&field.value)).filter_map(|word| stories.get(word));
+            let Some(story) =
+                own.filter(|story| story.len() <= MAX_STORY).min_by_key(|story| story.len())
+            else {
+                continue;
+            };
+            // A record of any key may close a window.
+            let is_expiry = self.has_event_time && matches!(write.output.change, Change::Delete(_));
+            write.during = story.last().copied().max(write.during.filter(|_| is_expiry));
+            self.merged.extend(story);
         }
     }
 

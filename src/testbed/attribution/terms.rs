@@ -64,6 +64,8 @@ pub(crate) struct Destination {
     pub unnamed: BTreeMap<Fields, Vec<Option<Class>>>,
     /// Set if it is compared by its final state.
     pub entries: Option<Vec<Entry>>,
+    /// See [`ContractPlan::merged`].
+    pub is_merged: bool,
     /// True if it gets writes that no input causes.
     pub has_background: bool,
     /// The entries that exist before the first input, and that no input changes.
@@ -131,6 +133,7 @@ impl Terms {
     pub fn new(plan: &Plan, name: &str, contract: ContractPlan, run: &mut SerialRun) -> Self {
         let _span = tracing::debug_span!("contract", of = name).entered();
         run.identify(&contract);
+        run.merge(&contract);
         let run = &*run;
         let (reads, declared) = (run.reads.clone(), Declared::all(plan, name));
         let mut terms = Terms { reads, declared, has_serial_run: true, ..Terms::default() };
@@ -272,7 +275,9 @@ impl Terms {
             .filter(|write| self.destinations.contains_key(&write.output.destination));
         let replies =
             compared.filter_map(|write| write.during).filter(|work| run.ledger.is_reply(*work));
-        let indirect = BTreeSet::from_iter(replies.map(|work| &run.samples[work]));
+        let indirect = BTreeSet::from_iter(
+            replies.chain(run.merged.iter().copied()).map(|work| &run.samples[work]),
+        );
         for (input, sample) in run.ledger.inputs.iter().zip(&run.samples).rev() {
             if !has_work(sample) && !indirect.contains(sample) {
                 let why = format!("it causes nothing that is compared (`{}`)", input.content);
@@ -503,6 +508,7 @@ impl Destination {
             entries: contract.by_final_value.iter().any(is_named).then(Vec::new),
             has_background: contract.background.iter().any(is_named),
             writes_last: run.writes_last(name),
+            is_merged: contract.merged.contains_key(&**name),
             is_topic: writes().any(|write| write.output.medium == Medium::Topic),
             is_local: writes()
                 .any(|write| write.store == write.output.by && write.output.record.is_none()),

@@ -11,10 +11,10 @@ use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
     ids::Work,
-    items::Fields,
+    items::{Fields, MASKED},
     judge::Judge,
     ledger::{DELETED, Write},
-    serial::{Class, is_flushed},
+    serial::Class,
     template::{contrast, differences, increment, number, quoted, words},
     terms::{Destination, Entry},
 };
@@ -215,7 +215,12 @@ impl Totals<'_> {
         });
         let mut actual: Vec<_> = actual.filter(|versions| !versions.is_empty()).collect();
         let stores: BTreeSet<_> = actual.iter().map(|versions| &versions[0].0.store).collect();
-        let expected = entries.iter().map(|entry| {
+        // The serial run has a merged value only after the whole story of its key, and a buffered one may never be written.
+        let (pending, due): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| {
+            let (by, _) = if goal(entry).is_some() { &entry[0] } else { &entry[entry.len() - 1] };
+            destination.is_merged && by.as_ref().is_some_and(|by| self.is_unsent(by))
+        });
+        let expected = due.into_iter().map(|entry| {
             let unsent =
                 entry.iter().position(|(by, _)| by.as_ref().is_some_and(|by| self.is_unsent(by)));
             &entry[..unsent.unwrap_or(entry.len())]
@@ -232,19 +237,20 @@ impl Totals<'_> {
             })
         });
 
-        // The serial run has the state of a key only after its whole story.
-        for entry in entries.iter().filter(|_| is_flushed(&destination.name)) {
-            if entry[0].0.as_ref().is_some_and(|last| self.is_unsent(last))
-                && let Some(value) = entry.iter().find_map(|(_, value)| value.as_ref())
-            {
-                let key = || value.iter().filter(|(name, _)| name.starts_with(Field::KEY));
-                actual.retain(|found| {
-                    last(found)
-                        .is_none_or(|fields| key().any(|(name, own)| fields.get(name) != Some(own)))
-                });
-            }
+        for value in
+            pending.iter().filter_map(|entry| entry.iter().find_map(|(_, value)| value.as_ref()))
+        {
+            let key = || {
+                value.iter().filter(|(name, own)| name.starts_with(Field::KEY) && *own != MASKED)
+            };
+            actual.retain(|found| {
+                last(found).is_none_or(|fields| {
+                    key().any(|(name, own)| {
+                        fields.get(name).is_none_or(|other| words(other) != words(own))
+                    })
+                })
+            });
         }
-
         let (excused, mut spare, mut findings) = (self.excused(), self.spare(), Vec::new());
         for (entry, found) in pair(unmatched, &mut actual) {
             let (what, added) = match (last(&found), goal(entry)) {
@@ -369,13 +375,39 @@ impl Totals<'_> {
         })
     }
 
+    /// True if a field has gone further than in the serial run: a list has more elements, or a number has passed its final value.
+    /// A number that moves both ways has if it was written more often and is not copied from the records.
+    fn is_beyond(&self, entry: &[Version], found: &Versions<'_>, name: &str) -> Option<bool> {
+        let (actual, expected) = (last(found)?, goal(entry)?);
+        let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
+            let (has, needs) = (words(actual.get(name)?), words(expected.get(name)?));
+            return Some(has.len() > needs.len() && needs.iter().all(|word| has.contains(word)));
+        };
+        // A merged entry may have only one value, so all entries show the direction, and the number of writes nothing.
+        let Destination { entries, is_merged, .. } = self.destination;
+        let others = entries.iter().flatten().filter(|_| *is_merged).map(Vec::as_slice);
+        let courses = others
+            .chain([entry])
+            .map(|entry| entry.iter().filter_map(|(_, value)| number(value.as_ref()?, name)));
+        Some(
+            match (
+                courses.clone().all(Iterator::is_sorted),
+                courses.clone().all(|course| course.rev().is_sorted()),
+            ) {
+                (true, false) => value > goal,
+                (false, true) => value < goal,
+                _ => !is_merged && found.len() > entry.len() && !self.is_copied(entry, name),
+            },
+        )
+    }
+
     /// Says how the final value of an entry is wrong.
     fn deviations(&self, entry: &[Version], found: &Versions<'_>) -> Vec<Deviation> {
         let Some((write, value)) = found.last() else { return vec![Deviation::Shortfall] };
         if let Some((actual, goal)) = value.zip(goal(entry))
-            && differences(actual, goal).iter().all(|name| {
-                is_beyond(entry, found, name, self.is_copied(entry, name)) == Some(true)
-            })
+            && differences(actual, goal)
+                .iter()
+                .all(|name| self.is_beyond(entry, found, name) == Some(true))
         {
             return vec![Deviation::Excess];
         }
@@ -455,21 +487,4 @@ fn pair<'e, 'w>(
         }
     }
     pairs
-}
-
-/// True if a field has gone further than in the serial run: a list has more elements, or a number has passed its final value.
-/// A number that moves both ways has if it was written more often and is not copied from the records.
-fn is_beyond(entry: &[Version], found: &Versions<'_>, name: &str, is_copied: bool) -> Option<bool> {
-    let (actual, expected) = (last(found)?, goal(entry)?);
-    let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
-        let (has, needs) = (words(actual.get(name)?), words(expected.get(name)?));
-        return Some(has.len() > needs.len() && needs.iter().all(|word| has.contains(word)));
-    };
-    let course: Vec<f64> =
-        entry.iter().filter_map(|(_, value)| number(value.as_ref()?, name)).collect();
-    Some(match (course.is_sorted(), course.iter().rev().is_sorted()) {
-        (true, false) => value > goal,
-        (false, true) => value < goal,
-        _ => found.len() > entry.len() && !is_copied,
-    })
 }

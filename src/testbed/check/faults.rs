@@ -275,7 +275,9 @@ impl Site<'_> {
             }
             Fault::Pause => self.at(Basic::Pause, own, self.lasts),
             Fault::Rebalance => self.at(Basic::Stop, other()?, RESTART),
-            Fault::Handover if has_other && self.stage.has_stories() => self.handover(),
+            Fault::Handover if has_other && self.stage.has_stories() && !plan.has_event_time() => {
+                self.handover()
+            }
             Fault::RollingDeploy => [
                 self.at(Basic::Stop, own, RESTART),
                 self.then(0, Basic::Stop, other()?, Span(3 * RESTART.0), RESTART),

@@ -191,7 +191,9 @@ impl Stage {
     /// True if an output may depend on the earlier records of its entity, so that no fault may add or remove one.
     pub fn is_stateful(&self) -> bool {
         self.plan.has_followers()
-            || self.setup.contracts.values().any(|contract| !contract.stateful.is_empty())
+            || self.setup.contracts.values().any(|contract| {
+                !contract.stateful.is_empty() || !contract.contract.merged.is_empty()
+            })
     }
 
     /// True if a number, a final state or a stateful output is judged, which every record of the input changes.
@@ -338,6 +340,7 @@ pub(crate) fn paced(plan: &Plan, serial: Serial) -> Result<Plan, &'static str> {
     let mut all = sources.flat_map(|source| templates(plan, source));
     let is_brief = serial == Serial::Brief
         && !plan.has_followers()
+        && producers().all(|producer| producer.timestamp.is_none())
         && all.all(|template| !grows(template) && !template.0.contains("{i%"))
         && producers()
             .flat_map(|producer| producer.headers.values())

@@ -28,6 +28,11 @@ pub struct ContractPlan {
     /// The outputs that are compared by the final value of each entry, because several records write one entry.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub by_final_value: Vec<String>,
+    /// The topics among those whose updates the program may merge, as the cache of Kafka Streams does. An entry is the last
+    /// record with one key and the same values in these further fields, such as the start of a window. If at most eight
+    /// records have the id in its key, it is compared only after the last of them.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub merged: IndexMap<String, Vec<String>>,
     /// The outputs that also get writes without an id which no record causes, such as heartbeats. Those are not compared.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub background: Vec<String>,
@@ -281,6 +286,12 @@ impl Plan {
     pub fn rules_out_lag(&self, topic: &str) -> bool {
         let name = Untested::Lag(topic).to_string();
         self.contract.values().any(|contract| contract.waive.contains_key(&name))
+    }
+
+    /// True if the timestamps of some records follow their numbers, so that sending them in another order makes some late.
+    pub fn has_event_time(&self) -> bool {
+        let mut timestamps = self.producers.values().flat_map(|producer| &producer.timestamp);
+        timestamps.any(|timestamp| timestamp.is_varied() || timestamp.0.contains("{sample"))
     }
 
     /// True if it is a group of real programs whose work nothing shows.

@@ -87,7 +87,7 @@ pub use expect::{
 };
 pub use guarantee::{Guarantee, Subject};
 pub use hosts::{Alias, host_name};
-pub use names::{Reference, is_changelog};
+pub use names::{Reference, STATE_FILES, is_changelog};
 pub use payload::{Format, SchemaPlan, SchemaType, TextTemplate};
 pub use placement::replicas_of_topics;
 pub use program::{Command, Environment, expand_member};

@@ -198,3 +198,6 @@ impl Plan {
 pub fn is_changelog(topic: &str) -> bool {
     topic.ends_with("-changelog") || topic.starts_with("changelog__")
 }
+
+/// The name of the output for the files that a stream processor restores from a changelog.
+pub const STATE_FILES: &str = "files of state stores";

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Change, Deviation, Field, ProgramEvent, Question, Uncertainty};
+use retrial_history::{Change, Deviation, ProgramEvent, Question, Uncertainty};
 
 use super::subject::{Role, Subject};
 use crate::{
@@ -100,15 +100,11 @@ impl Subject {
     /// history, so another value may be right. Totals are not concerned, because they allow for the share of such a record.
     fn altered_history(&self) -> Option<String> {
         let (judge, inputs) = (self.judge(), &self.ledger.inputs);
-        let key = |work: usize| {
-            let fields = inputs[work].content.fields.iter();
-            Vec::from_iter(fields.filter(|field| field.name.starts_with(Field::KEY)))
-        };
         let stateful = self.terms.setup.stateful.iter().map(|name| &self.terms.destinations[name]);
         let mut diverted = (0..inputs.len()).filter(|work| inputs[*work].diverted_to.is_some());
         diverted.find_map(|first| {
             let mut later = (first + 1..inputs.len())
-                .filter(|work| key(*work) == key(first) && inputs[*work].diverted_to.is_none());
+                .filter(|work| inputs[*work].key().eq(inputs[first].key()) && inputs[*work].diverted_to.is_none());
             later.find_map(|work| {
                 let (input, class) = (&inputs[work], judge.class(work));
                 let lacking = stateful.clone().find(|destination| {

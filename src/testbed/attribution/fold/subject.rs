@@ -63,13 +63,15 @@ pub(super) enum Role {
 
 impl Subject {
     pub(super) fn new(plan: &Arc<Plan>, name: &str, role: Role, terms: Arc<Terms>) -> Self {
+        let mut ledger = Ledger::default();
+        ledger.merge(&terms.setup.contract);
         Subject {
             plan: Arc::clone(plan),
             name: name.into(),
             machines: Vec::new(),
             role,
             terms,
-            ledger: Ledger::default(),
+            ledger,
             reads: BTreeSet::new(),
             copies: HashMap::default(),
             near_misses: BTreeMap::new(),

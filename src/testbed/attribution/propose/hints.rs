@@ -48,6 +48,11 @@ pub fn hint(output: &Output) -> Option<&'static str> {
     }
 }
 
+/// True for a destination that is named like the changelog of a state store.
+pub(super) fn is_changelog(destination: &str) -> bool {
+    destination.strip_prefix("topic ").is_some_and(retrial_plan::is_changelog)
+}
+
 /// Returns the hint that all entries of a destination have at the end.
 pub(super) fn of_destination(runs: &[SerialRun; 2], name: &str) -> Option<&'static str> {
     let last =
@@ -211,6 +216,18 @@ pub(super) fn rejection(
             "each sample causes an output that says `{status}`, so the program may have rejected them all"
         );
         rejected.push((Untested::Sample("that succeeds").to_string(), why));
+    }
+    if !contract.merged.is_empty()
+        && required.iter().all(|cause| {
+            is_changelog(&cause.output)
+                || cause
+                    .output
+                    .strip_prefix("topic ")
+                    .is_some_and(|topic| run.reads.contains(topic))
+        })
+    {
+        let why = "the samples change only its state stores. If a window has to close, give the producer a `timestamp` that advances";
+        rejected.push((Untested::Sample("with a result").to_string(), why.into()));
     }
     contract.untested.extend(rejected);
     None

@@ -7,12 +7,14 @@
 //! | module | contents |
 //! |---|---|
 //! | `hints` | what names suggest: lookups, telemetry, logs, caches and rejections |
+//! | `merged` | the topics whose updates a stream processor merges |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
 //! | `templates` | generalises the outputs of a sample's records |
 //! | `additions` | the masks and alternatives that only a trial with faults shows |
 
 mod additions;
 mod hints;
+mod merged;
 mod outputs;
 mod templates;
 
@@ -71,6 +73,8 @@ pub fn propose(
         run.identify(&identified);
         run
     });
+    contract.merged = merged::merged(runs, || &backlog);
+    runs.iter_mut().for_each(|run| run.merge(&contract));
     let names: BTreeSet<_> = runs.iter().flat_map(SerialRun::destinations).collect();
     if given.is_outdated {
         contract.mask.retain(|pattern, _| names.iter().any(|name| matches_pattern(pattern, name)));

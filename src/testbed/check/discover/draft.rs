@@ -18,8 +18,8 @@ use super::probes::{Input, SECOND};
 use super::project::{self, Compose};
 use super::samples::{Request, Response, Sample};
 use super::services::{self, HOST, Selection, Service, names};
+use super::streams::internal_topics;
 use super::variants::chains;
-use crate::outputs::is_internal;
 
 /// Each further sample makes discovery and the serial runs longer.
 const MAX_SAMPLES: usize = 20;
@@ -263,11 +263,7 @@ impl<'p> Draft<'p> {
                 contract.untested.insert(peer(&format!("{host}:{port}")), why.into());
             }
         }
-        for pattern in self.services.iter().flat_map(Service::state_files) {
-            contract
-                .waive
-                .insert(pattern, "a state store, which is judged by its changelog".into());
-        }
+        contract.waive.extend(self.input.stream.waivers());
         let fed = self.services.len() > 1 && self.program.request.is_none();
         for relay in self.services.iter().filter(|service| fed && service.group.is_none()) {
             let why = "it reads no topic, so a record that it drops would not show. Declare its [inputs] in a scenario";
@@ -395,6 +391,7 @@ impl<'p> Draft<'p> {
             self.guessed_topics =
                 Some(super::topics::mentioned(&Vec::from_iter(settings).join("\n")));
         }
+        let is_internal = internal_topics(trial);
         let mut used: SortedSet<&str> = asked.unknown_topics.iter().map(|it| &**it).collect();
         for event in
             trial.history.events.iter().filter(|it| trial.plan.runs_program(machine_of(&it.node)))

@@ -361,7 +361,8 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
         if let Some((Variant { entity: Some(entity), samples, .. }, _)) = draft.input.best(index) {
             let origins = chain.origins();
             notes.push(match chain.samples.len() {
-                1 => format!("Each {entity} of {origins} gets {} records", samples.len()),
+                1 if draft.input.late().is_some() => format!("Each {entity} of {origins} gets two records in one window, one 1,000 s later, and a late one"),
+1 => format!("Each {entity} of {origins} gets {} records", samples.len()),
                 _ => format!("Every other {entity} of {origins} gets its first record again"),
             });
         }
@@ -395,6 +396,10 @@ pub(super) fn gaps(draft: &Draft<'_>) -> Vec<String> {
     gaps.extend(input.is_fixed().then(|| "more records than the samples (it accepts no copy with other ids, so pass more samples)".into()));
     gaps.extend(
         input.unlinked().map(|[first, later]| format!("{first} and {later} for the same entity")),
+    );
+    gaps.extend(
+        (input.stream.has_windows && input.late().is_none())
+            .then(|| "a window that closes (all records have one timestamp)".into()),
     );
     let is_single = |chain| {
         input.best(chain).is_some_and(|(variant, _)| {

@@ -15,6 +15,7 @@
 //! | `project`, `services` | reads Compose files, and selects the programs |
 //! | `topics` | guesses the topics that a program never asks for |
 //! | `samples`, `variants`, `probes` | reads the samples, renames their ids, and finds out which of those may change |
+//! | `streams` | recognizes stream processors, and plans their event time |
 //! | `peers` | derives services and servers from handshakes |
 //! | `draft`, `plan` | all that is known, and its plan |
 //! | `explain` | the notes of the report, and the errors |
@@ -27,6 +28,7 @@ mod probes;
 mod project;
 mod samples;
 mod services;
+mod streams;
 mod topics;
 mod variants;
 

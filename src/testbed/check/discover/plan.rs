@@ -13,6 +13,7 @@ use super::peers::{Address, Peer};
 use super::probes::Templates;
 use super::samples::{LITERAL_BRACE, Sample};
 use super::services::Service;
+use super::streams::{CONSTANT, WINDOWED};
 use crate::faults::step;
 use crate::stage::BACKOFF;
 
@@ -386,11 +387,23 @@ impl Builder<'_> {
         let (program, mut first, start) =
             (self.draft.program, samples[0].clone(), Start::At(seconds(start)));
         let mut lines = Vec::new();
+        let input = Some(&self.draft.input)
+            .filter(|input| input.stream.has_store && self.purpose == Purpose::Check);
+        let times = input.and_then(|input| input.late()).map_or(&[][..], |_| &WINDOWED);
+        let timestamp = input.map(|_| match times {
+            [] => CONSTANT.to_owned(),
+            _ => format!("{{sample.{}}}", first.texts().count()),
+        });
         if program.request.is_none()
             && (samples.len() > 1 || first.texts().any(|text| text.contains(LITERAL_BRACE)))
         {
-            let json =
-                samples.iter().map(|sample| sample.texts().cloned().collect::<serde_json::Value>());
+            let json = samples.iter().enumerate().map(|(index, sample)| {
+                sample
+                    .texts()
+                    .map(String::as_str)
+                    .chain(times.get(index).copied())
+                    .collect::<serde_json::Value>()
+            });
             lines.extend(
                 json.map(|line| TextTemplate(line.to_string().replace(LITERAL_BRACE, r"\u007b"))),
             );
@@ -443,6 +456,7 @@ impl Builder<'_> {
             value: TextTemplate(first.value),
             value_format,
             samples: lines,
+            timestamp: timestamp.map(TextTemplate),
             follows: self.plan.producers.keys().next_back().filter(|_| follows).cloned(),
             headers,
             // In one partition, a record that blocks the program blocks all later ones.

@@ -14,6 +14,7 @@ use retrial_history::{Change, Medium, Output, PROGRAM_FAILED, ProgramEvent};
 use retrial_types::{SortedMap, SortedSet};
 
 use super::samples::Sample;
+use super::streams::Stream;
 use super::variants::{Chain, Variant};
 use crate::outputs::looks_like_work;
 
@@ -70,6 +71,7 @@ pub(super) struct Input {
     /// True if keys have to recur, so that their order can be checked.
     needs_order: bool,
     tried: SortedMap<Id, Effects>,
+    pub stream: Stream,
 }
 
 fn words(text: &str) -> impl Iterator<Item = String> {
@@ -157,7 +159,7 @@ impl Effects {
 
 impl Input {
     pub fn new(chains: Vec<Chain>, needs_order: bool) -> Input {
-        Input { chains, needs_order, tried: SortedMap::new() }
+        Input { chains, needs_order, ..Input::default() }
     }
 
     /// Forgets all results, because the program's environment has changed.
@@ -234,6 +236,7 @@ impl Input {
         });
         let own: Vec<SortedSet<_>> = own.collect();
         let (mut last_work, mut failure) = (None, None);
+        self.stream = Stream::of(trial);
         for event in &trial.history.events {
             let Some(current) = probes.iter().rposition(|it| it.at * SECOND <= event.at) else {
                 continue;
@@ -354,11 +357,13 @@ impl Input {
                 )
             })?;
         let story = stories.into_iter().find(|(_, Variant { samples, .. }, story)| {
+            // A store is flushed too late to show what each record has caused.
+            let has_store = self.stream.has_store;
             index == 0
-                && story.works_at(samples.len() - 1) == story.works_at(0)
+                && (has_store || story.works_at(samples.len() - 1) == story.works_at(0))
                 && (story.error.is_none() || effects.error.is_some())
                 && match variant.samples.len() {
-                    1 => self.needs_order || story.depends_on_history(effects),
+                    1 => self.needs_order || has_store || story.depends_on_history(effects),
                     count => effects.undoes_first(count - 1),
                 }
         });
@@ -476,6 +481,13 @@ impl Input {
         !self.tried.is_empty() && !(0..self.chains.len()).any(works)
     }
 
+    /// Returns the late record of the story, if event time can advance: the program has windows, and each task reads one partition.
+    pub fn late(&self) -> Option<&Sample> {
+        let Stream { has_windows, is_repartitioned, .. } = self.stream;
+        (has_windows && !is_repartitioned && self.chains.len() == 1)
+            .then(|| self.best(0)?.0.further.as_ref())?
+    }
+
     /// Returns the templates of each producer. Until any has been tried, they are the likeliest.
     pub fn templates(&self) -> Vec<Templates<'_>> {
         let (mut producers, mut linked): (Vec<Templates<'_>>, _) = (Vec::new(), Vec::new());
@@ -485,7 +497,7 @@ impl Input {
                 false if self.tried.is_empty() => Some(&chain.variants[0].samples),
                 false => self.best(index).map(|(variant, _)| &variant.samples),
             };
-            for (step, sample) in chosen.into_iter().flatten().enumerate() {
+            for (step, sample) in chosen.into_iter().flatten().chain(self.late()).enumerate() {
                 let samples = vec![sample];
                 match producers
                     .iter_mut()

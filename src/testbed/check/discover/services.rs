@@ -2,7 +2,7 @@
 
 use std::{path::Path, str::FromStr};
 
-use retrial_plan::{Command, Environment, is_changelog, shortened};
+use retrial_plan::{Command, Environment, shortened};
 use retrial_scenario::Variables;
 use retrial_types::{SortedMap, SortedSet};
 
@@ -115,28 +115,6 @@ impl Service {
             let own = Vec::from_iter(own.cloned());
             self.additional.extend((!own.is_empty()).then(|| (id.clone(), own)));
         }
-    }
-
-    /// Returns the patterns of the files in which Kafka Streams or Quix Streams caches a changelog that the program has written.
-    pub fn state_files(&self) -> Vec<String> {
-        let Some(group) = &self.group else { return Vec::new() };
-        // The name of an output has `*` for a word with a digit.
-        let general =
-            |name: &str| if name.contains(char::is_numeric) { "*" } else { name }.to_owned();
-        let (directory, mut files) = (format!("file */{}", general(group)), Vec::new());
-        for topic in &self.written {
-            let of_quix = topic
-                .strip_prefix(&format!("changelog__{group}--"))
-                .and_then(|rest| rest.rsplit("--").next());
-            if let Some(store) = of_quix.map(general) {
-                files.push(format!("{directory}/{store}/*.sst"));
-                // This is its write-ahead log, and the pattern must not match a program's own log.
-                files.extend((store != "*").then(|| format!("{directory}/{store}/*/*.log")));
-            } else if topic.starts_with(group) && is_changelog(topic) {
-                files.extend(["*.sst", ".checkpoint*"].map(|name| format!("{directory}/*/{name}")));
-            }
-        }
-        files
     }
 
     /// True if one of its checked groups has its host name in its id.

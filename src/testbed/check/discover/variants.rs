@@ -93,6 +93,8 @@ pub(super) struct Variant {
     pub has_ids: bool,
     /// If it is the story of the first variant, the name of the field that stays the same within a pass.
     pub entity: Option<String>,
+    /// One more record for the story of a single sample.
+    pub further: Option<Sample>,
 }
 
 /// A word of a sample.
@@ -269,7 +271,12 @@ fn variants(
         story
     });
     let entity = Some(ids[entity][0].label().to_owned());
-    all.extend(story.map(|story| Variant { entity, ..story }));
+    let further =
+        rename(first, &|index| number + u64::from(is_event_id(index)) * (PASSES / STORY / 2), None)
+            .samples
+            .pop()
+            .filter(|_| samples.len() == 1);
+    all.extend(story.map(|story| Variant { entity, further, ..story }));
     all
 }
 

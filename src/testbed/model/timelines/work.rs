@@ -146,6 +146,11 @@ impl Work {
         work
     }
 
+    /// True if the records of a topic need effects in some group.
+    pub fn is_input(&self, topic: &Arc<str>) -> bool {
+        self.groups.values().any(|group| group.topics.contains(topic))
+    }
+
     /// Returns the last lines that a machine's programs printed, in order.
     pub fn last_lines(&self, machine: &str) -> impl Iterator<Item = &str> + use<'_> {
         self.output.get(machine).into_iter().flatten().map(|line| &**line)

@@ -18,6 +18,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use retrial_history::{Change, Field, Medium, NodeName};
 use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
+use retrial_plan::{STATE_FILES, is_changelog};
 use retrial_types::SortedMap;
 
 use self::{entries::EntryChange, tree::Tree};
@@ -94,7 +95,16 @@ impl OfMachine {
                 continue;
             }
             let medium = if self.leftovers.contains(&path) { Medium::Draft } else { Medium::File };
-            outbox.push(&format!("file {general}"), medium, change, decoder.finish());
+            let is_cache = outbox.context.machines.recorder.with(|history| {
+                history
+                    .setup
+                    .topics
+                    .keys()
+                    .any(|topic| is_changelog(topic) && names::is_cache_of(&path, topic))
+            });
+            let destination =
+                if is_cache { STATE_FILES.to_owned() } else { format!("file {general}") };
+            outbox.push(&destination, medium, change, decoder.finish());
         }
     }
 }

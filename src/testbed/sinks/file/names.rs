@@ -34,6 +34,26 @@ fn has_extension(path: &Path, wanted: &[&str]) -> bool {
     words.next().is_some_and(|it| wanted.contains(&it))
 }
 
+/// True if Kafka Streams or Quix Streams keeps a store at this path, and restores it from the topic with this name.
+pub(super) fn is_cache_of(path: &Path, topic: &str) -> bool {
+    let is_number = |text: &str| text.parse::<u32>().is_ok();
+    let is_task = |name: &str| {
+        name.split_once('_').is_some_and(|(left, right)| is_number(left) && is_number(right))
+    };
+    match directories(path).collect::<Vec<_>>()[..] {
+        [store, "rocksdb", task, group, ..] | [_, store, task, group, ..] if is_task(task) => {
+            topic == format!("{group}-{store}-changelog")
+        }
+        [task, group, ..] if is_task(task) => {
+            name(path).starts_with(".checkpoint") && topic.starts_with(group)
+        }
+        [partition, input, store, group, ..] if is_number(partition) => {
+            topic == format!("changelog__{group}--{input}--{store}")
+        }
+        _ => false,
+    }
+}
+
 /// True for a file that cannot be a program's work.
 pub(super) fn is_of_runtime(path: &Path) -> bool {
     let is_runtime = |name: &str| RUNTIME_DIRECTORIES.iter().any(|it| name.starts_with(it));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_history::{Change, EventId, Medium, Output};
-use retrial_plan::{Observable, is_changelog};
+use retrial_plan::Observable;
 
 use crate::context::{Context, StartError, whole_match};
 use crate::sink::{Process, SentRecord, Sink};
@@ -15,13 +15,11 @@ pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
 }
 
 impl Topics {
-    /// True if only the last record of each key counts. Kafka Streams, Faust and Quix Streams read their changelogs
-    /// that way, however those were created.
+    /// True if only the last record of each key counts.
     fn is_keyed(&self, topic: &str) -> bool {
         let Context { machines, written, .. } = &self.0;
         machines.recorder.with(|it| it.setup.topics.get(topic).is_some_and(|it| it.compacted))
             || written.is_compacted(topic)
-            || is_changelog(topic)
     }
 }
 

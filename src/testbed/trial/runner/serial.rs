@@ -145,7 +145,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         |plan: &Plan, is_second: bool, (silence, tail): (Duration, _), caches: &StartCaches| {
             // A backlog follows a time without input, which shows what timers write by themselves.
             let delay = if silence == Duration::ZERO { TAIL } else { Duration::ZERO };
-            let mut order = order(plan, is_second);
+            let mut order = order(plan, is_second && !plan.has_event_time());
             if silence.is_zero() {
                 // Each part of the stories is a backlog of its own.
                 order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());

@@ -134,6 +134,8 @@ impl Run {
     ) -> Result<(), ClientError> {
         let number = self.next_extra();
         let mut record = ProducerRecord { partition: Some(partition), ..self.record(number)? };
+        // The event time of its own number would make the records after it late.
+        record.timestamp = record.timestamp.min(self.record(0)?.timestamp);
         // With the key of other records, it would rightly delete or supersede their work.
         record.key = record
             .key

@@ -70,7 +70,9 @@ impl Progress {
         let clients = account.consumers.iter().filter(|(client, _)| machine_of(client) == &**node);
         for (client, consumer) in clients {
             let log = self.log(account, client, machines);
-            for (partition, _) in consumer.reading().filter(|(partition, _)| is_work(partition)) {
+            for (partition, _) in
+                consumer.reading().filter(|(partition, _)| account.is_work(partition))
+            {
                 if let Some(unread) = account.partition_pending(partition, &[&**client], log) {
                     return Some(unread);
                 }
@@ -335,11 +337,6 @@ impl Progress {
     }
 }
 
-/// False for a changelog, which Quix Streams keeps assigned and paused once it has restored its store.
-pub(super) fn is_work(partition: &TopicPartition) -> bool {
-    !is_changelog(partition.topic.as_str())
-}
-
 /// True unless the timer looks like housekeeping of a runtime or library: a timed wait for another thread that began
 /// before the process received the records that it holds.
 fn may_act_for(timer: &TimedWait, process: &Process) -> bool {
@@ -360,6 +357,11 @@ fn follows_send(timer: &TimedWait, process: &Process) -> bool {
 }
 
 impl Account {
+    /// False for a changelog, which Quix Streams keeps assigned and paused once it has restored its store.
+    pub(super) fn is_work(&self, partition: &TopicPartition) -> bool {
+        !is_changelog(partition.topic.as_str()) || self.work.is_input(&partition.topic.0)
+    }
+
     /// Returns a consumer of the process and a partition of which it has received more records than its group has
     /// committed. `is_member` selects the consumers that have joined their group, or the others, which may never
     /// commit.
@@ -372,7 +374,7 @@ impl Account {
         let found = self.received_by(node).find(|(client, partition, next)| {
             let group = extra_name(client).unwrap_or(group);
             self.joined(client).is_some() == is_member
-                && is_work(partition)
+                && self.is_work(partition)
                 && self.position(client, partition).is_some()
                 && self.committed(group, partition) < *next
         });

@@ -8,7 +8,7 @@ use retrial_machines::Machines;
 use retrial_model::extra_name;
 use retrial_types::TopicPartition;
 
-use super::{Progress, programs::is_work};
+use super::Progress;
 
 impl Progress {
     /// Returns the time since the last progress, or since the last fault if that is later.
@@ -93,7 +93,7 @@ impl Progress {
                     let log = self.log(&account, group, machines);
                     let read =
                         account.consumers.get(node)?.reading().map(|(partition, _)| partition);
-                    let mut read = read.filter(|partition| is_work(partition));
+                    let mut read = read.filter(|partition| account.is_work(partition));
                     let unread =
                         read.find(|it| account.partition_pending(it, &[node], log).is_some());
                     let is_owed = is_short || !program.process.unfinished.is_empty();

@@ -1,0 +1,61 @@
+//! Finds the topics whose updates a stream processor merges.
+
+use std::collections::BTreeSet;
+
+use indexmap::IndexMap;
+use retrial_history::Change;
+
+use super::hints::is_changelog;
+use crate::{ledger::identity, serial::SerialRun};
+
+/// Returns [`ContractPlan::merged`](retrial_plan::ContractPlan::merged): the compacted changelogs of a program and, if it has
+/// one, each topic that gets the same keys but another number of records at another pace.
+pub(super) fn merged<'r>(
+    runs: &'r [SerialRun; 2],
+    backlog: impl FnOnce() -> &'r SerialRun,
+) -> IndexMap<String, Vec<String>> {
+    let records = runs[0]
+        .ledger
+        .writes
+        .iter()
+        .map(|write| &write.output)
+        .filter(|output| output.record.is_some());
+    let stores = records
+        .clone()
+        .filter(|output| is_changelog(&output.destination) && output.change != Change::Append);
+    let mut merged: IndexMap<_, _> =
+        stores.map(|output| (output.destination.to_string(), Vec::new())).collect();
+    let others: BTreeSet<_> = records
+        .map(|output| &*output.destination)
+        .filter(|name| !merged.contains_key(*name))
+        .collect();
+    if !merged.is_empty() && !others.is_empty() {
+        let runs = [&runs[0], &runs[1], backlog()];
+        merged.extend(
+            others.into_iter().filter_map(|name| Some((name.to_owned(), identifying(runs, name)?))),
+        );
+    }
+    merged.sort_keys();
+    merged
+}
+
+/// Returns the fields that divide the records of a topic into the most entries that all runs have; `None` if none is merged.
+fn identifying(runs: [&SerialRun; 3], topic: &str) -> Option<Vec<String>> {
+    let contents = runs
+        .map(|run| Vec::from_iter(run.ledger.writes_to(topic).map(|write| &write.output.content)));
+    let entries = |names: &[String]| {
+        let [first, second, third]: [Option<BTreeSet<_>>; 3] = contents
+            .each_ref()
+            .map(|all| all.iter().map(|content| identity(content, names)).collect());
+        (first == second && first == third).then_some(first?.len())
+    };
+    let (mut names, mut most) = (Vec::new(), entries(&[])?);
+    for field in &contents[0].first()?.fields {
+        names.push(field.name.to_string());
+        match entries(&names) {
+            Some(more) if more > most => most = more,
+            _ => _ = names.pop(),
+        }
+    }
+    contents.iter().any(|all| all.len() != contents[0].len()).then_some(names)
+}
