@@ -1,9 +1,9 @@
 //! Finds what would be a violation, had the judge not followed a proposal. A proposal that changed nothing is no question.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use retrial_history::{Deviation, EventId, OutputSetup, Question, Standing};
-use retrial_plan::Untested;
+use retrial_history::{Change, Deviation, EventId, Medium, OutputSetup, Question, Standing};
+use retrial_plan::{ContractPlan, Untested};
 
 use crate::{
     ids::Work,
@@ -48,7 +48,11 @@ impl<'q> Questions<'q> {
         let works = 0..self.judge.ledger.inputs.len();
         let of_inputs =
             works.flat_map(|work| self.of_waivers(work).into_iter().chain(self.of_rejection(work)));
-        self.of_assumptions().chain(of_inputs).chain(self.of_serial_run()).collect()
+        self.of_assumptions()
+            .chain(of_inputs)
+            .chain(self.of_serial_run())
+            .chain(self.of_late_output())
+            .collect()
     }
 
     fn count(&self, work: Work, effect: usize) -> usize {
@@ -172,6 +176,38 @@ impl<'q> Questions<'q> {
         );
         let answer = Question::waiver(&name, "the record's other work depends on this call");
         Some((Some(input.event), self.ask(Deviation::Shortfall, lacking, what, answer)))
+    }
+
+    /// Asks about an output that the contract lacks, and that follows its complete input later than serial runs wait.
+    fn of_late_output(&self) -> Option<Asked> {
+        let Judge { ledger, terms, plan, .. } = self.judge;
+        // During a fault, such an output may have been taken for an alternative.
+        let credits = ledger
+            .writes
+            .iter()
+            .filter(|write| write.assumptions.is_empty())
+            .flat_map(|write| write.credits.iter().map(|credit| (credit.work, write.at)));
+        let completed: BTreeMap<Work, u64> = credits.collect();
+        let mut unknown = ledger.writes.iter().filter(|write| {
+            let output = &write.output;
+            let is_new = !terms.destinations.contains_key(&output.destination)
+                || write.unmatched.iter().any(|item| !item.is_expected);
+            is_new
+                && write.credits.len() <= write.assumptions.len()
+                && matches!(output.medium, Medium::Topic | Medium::Request | Medium::Store)
+                && matches!(output.change, Change::Append | Change::Set(_))
+                && self.judge.may_hide_work(output)
+        });
+        unknown.find_map(|write| {
+            let work = ledger.named_in(&write.output.content).pop_last()?;
+            let (input, to) = (&ledger.inputs[work], &write.output.destination);
+            let delay = Duration::from_nanos(write.at.checked_sub(*completed.get(&work)?)?);
+            let within = ContractPlan::within_for(delay)?;
+            (delay > plan.output_delay() + ContractPlan::TAIL && input.receipts.len() < 2 && self.lacking(work, |_| true, false).is_empty()).then(|| {
+                let what = format!("{input} reached {to} about {within} after its other outputs, which is too late to be judged");
+                (Some(write.event), self.ask(Deviation::Shortfall, vec![to.clone()], what, format!("within = \"{within}\"")))
+            })
+        })
     }
 
     /// Asks about the outputs that cannot be compared, and those that equal records do not all cause.

@@ -1,12 +1,12 @@
 //! The contract of a real program: what each of its inputs must cause, and what its owner permits instead.
 
-use std::ops::Not;
+use std::{ops::Not, time::Duration};
 
 use indexmap::IndexMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{EventName, Expectation, Plan, ProducerPlan, Reference, Trigger, named};
+use crate::{EventName, Expectation, Plan, ProducerPlan, Reference, Span, Trigger, named};
 
 /// What the records of a group, or the requests of a caller, must cause. `retrial check --write` proposes it from serial runs
 /// without faults, and `--update` proposes it again. As long as it has no `causes`, each command proposes the rest anew.
@@ -56,6 +56,10 @@ pub struct ContractPlan {
     /// provider, or a result that says "failed". In a check, they may do so only in the round of that fault.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub permit: IndexMap<String, Alternative>,
+    /// The longest time from a record to its last output, if that is more than a minute, as with a timer: "5m". Serial runs and
+    /// trials wait that much longer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub within: Option<Span>,
     /// True if a serial run leaves 12 seconds between two records instead of one, for a program that flushes slowly.
     #[serde(skip_serializing_if = "Not::not")]
     pub slow: bool,
@@ -155,6 +159,14 @@ pub fn longest_match<'t, T>(
 }
 
 impl ContractPlan {
+    /// How long outputs are awaited after the last record, beyond `within`. It outlasts a flush every minute.
+    pub const TAIL: Duration = Duration::from_secs(65);
+
+    /// Returns the value of `within` for an output that comes this long after its record; `None` if it needs none.
+    pub fn within_for(delay: Duration) -> Option<Span> {
+        (delay > Self::TAIL).then(|| Span::from_millis((delay.as_secs() + 30) / 60 * 60_000))
+    }
+
     /// Returns the reason for which this is waived. A longer pattern in `require` takes precedence.
     pub fn waiver(&self, name: &str) -> Option<&str> {
         let (pattern, reason) = longest_match(&self.waive, name)?;
@@ -201,6 +213,7 @@ impl ContractPlan {
             untested: self.untested.clone(),
             waive: self.waive.clone(),
             permit: self.permit.clone(),
+            within: self.within,
             ..ContractPlan::default()
         };
         kept.untested.retain(|name, _| Untested::is_of_discovery(name));
@@ -286,6 +299,11 @@ impl Plan {
     pub fn rules_out_lag(&self, topic: &str) -> bool {
         let name = Untested::Lag(topic).to_string();
         self.contract.values().any(|contract| contract.waive.contains_key(&name))
+    }
+
+    /// Returns the longest `within` of its contracts, or zero.
+    pub fn output_delay(&self) -> Duration {
+        self.contract.values().filter_map(|contract| contract.within).max().unwrap_or_default().0
     }
 
     /// True if the timestamps of some records follow their numbers, so that sending them in another order makes some late.

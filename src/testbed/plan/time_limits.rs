@@ -19,13 +19,17 @@ impl Plan {
     /// Returns how long the trial waits for a real program while there is no progress.
     pub fn idle_timeout(&self) -> Duration {
         let default = if self.run.real_time { IDLE_TIMEOUT_IN_REAL_TIME } else { IDLE_TIMEOUT };
-        self.run.idle_timeout.map_or(default, |timeout| timeout.0)
+        self.run
+            .idle_timeout
+            .map_or(default, |timeout| timeout.0)
+            .max(self.output_delay().saturating_mul(2))
     }
 
     /// Returns the trial's limit in virtual time: `run.limit`, or by default an hour more than the plan's own schedule.
     pub fn limit(&self) -> Span {
         let spare = TIME_TO_SETTLE.saturating_add(self.run.idle_timeout.unwrap_or_default().0);
         let spare = spare.saturating_add(times(crate::GIVES_UP_WITHIN, self.milestones() as u64));
+        let spare = spare.saturating_add(times(self.output_delay(), 4 + self.milestones() as u64));
         self.run.limit.unwrap_or_else(|| Span(self.schedule_end().saturating_add(spare)))
     }
 

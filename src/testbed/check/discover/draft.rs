@@ -230,7 +230,7 @@ impl<'p> Draft<'p> {
 
     /// Returns what discovery knows of the contract: what the scenario leaves untested, and what the owner has said.
     pub fn contract(&self) -> ContractPlan {
-        let mut contract = ContractPlan::default();
+        let mut contract = ContractPlan { within: self.input.within, ..ContractPlan::default() };
         let peer = |address: &str| Untested::Peer(address).to_string();
         for ((host, port), _) in self.peers.unsupported().filter(|it| it.1.is_none()) {
             let why = "Retrial cannot serve gRPC, and it looks like a collector of telemetry";

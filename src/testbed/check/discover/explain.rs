@@ -372,6 +372,9 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
             "The times in the samples are set to 1 January 2026, when trials begin".into()
         }),
     );
+    notes.extend(draft.input.within.map(|within| {
+        format!("An output follows its record by about {within}, and each round waits for it")
+    }));
     let error = draft.input.lasting_error();
     notes.extend(error.map(|it| format!("Even without faults it prints `{}`", shortened(it, 300))));
     notes.extend(unvaried(draft));

@@ -7,10 +7,11 @@
 //! A story takes the place of its variant if the program accepts it, and if it tests something new: the order of a key,
 //! a number that the program remembers, or an entry that returns after its removal. Others would only get a longer contract.
 
-use std::{cmp::Reverse, sync::Arc};
+use std::{cmp::Reverse, sync::Arc, time::Duration};
 
 use retrial_checker::Trial;
 use retrial_history::{Change, Medium, Output, PROGRAM_FAILED, ProgramEvent};
+use retrial_plan::{ContractPlan, Span};
 use retrial_types::{SortedMap, SortedSet};
 
 use super::samples::Sample;
@@ -21,7 +22,9 @@ use crate::outputs::looks_like_work;
 /// The seconds between two probes.
 const GAP: u64 = 3;
 /// The seconds after the last probe, for a program that flushes every minute.
-const TAIL: u64 = 65;
+const TAIL: u64 = ContractPlan::TAIL.as_secs();
+/// The seconds for which the first variant of each chain is watched, for a timer of five minutes.
+const TIMERS: u64 = 310;
 pub(super) const SECOND: u64 = 1_000_000_000;
 
 /// The index of a chain, and that of its variant or `None` for the original.
@@ -72,6 +75,8 @@ pub(super) struct Input {
     needs_order: bool,
     tried: SortedMap<Id, Effects>,
     pub stream: Stream,
+    /// See [`ContractPlan::within`].
+    pub within: Option<Span>,
 }
 
 fn words(text: &str) -> impl Iterator<Item = String> {
@@ -120,6 +125,19 @@ fn has_word(output: &Output, word: &str) -> bool {
 }
 
 impl Effects {
+    /// Notes an output that follows the sample with this index.
+    fn add_step(&mut self, step: usize, output: &Output, is_work: bool) {
+        *self.removes.entry((step, output.destination.clone())).or_insert(true) &=
+            matches!(output.change, Change::Delete(_));
+        let fields = output.content.fields.iter().filter(|field| is_work && !field.is_incidental);
+        for field in fields.filter(|field| field.value.contains(char::is_numeric)) {
+            self.numbers.insert(
+                (step, output.destination.clone(), field.name.clone()),
+                field.value.clone(),
+            );
+        }
+    }
+
     pub fn dead_letter(&self) -> Option<&Arc<str>> {
         self.work
             .iter()
@@ -189,7 +207,11 @@ impl Input {
 
     /// Returns the second until which the outputs of those probes are awaited.
     pub fn end(&self, start: u64) -> u64 {
-        let wait = |probe: &Probe| if self.is_story(probe.id) { GAP } else { TAIL };
+        let wait = |probe: &Probe| match probe.id {
+            (_, Some(0)) => TIMERS,
+            id if self.is_story(id) => GAP,
+            _ => TAIL,
+        };
         self.probes(start).iter().flatten().map(|probe| probe.at + wait(probe)).fold(0, u64::max)
     }
 
@@ -241,6 +263,14 @@ impl Input {
             let Some(current) = probes.iter().rposition(|it| it.at * SECOND <= event.at) else {
                 continue;
             };
+            // After that, only an id shows that a probe is the cause.
+            let is_idle = event.at
+                > (probes[current].at + if self.is_story(probes[current].id) { GAP } else { TAIL })
+                    * SECOND
+                && current + 1 == probes.len();
+            if is_idle && event.kind.output().is_none() {
+                continue;
+            }
             if event.kind.is_error(PROGRAM_FAILED) && !trial.plan.has_sink_at(&event.node) {
                 failure = Some(current);
                 break;
@@ -259,24 +289,21 @@ impl Input {
                 continue;
             };
             let is_work = looks_like_work(output) && !matches!(output.change, Change::Rejected(_));
-            let Probe { id, step, .. } = probes[current];
-            let removes = &mut all.entry(id).or_default().removes;
-            *removes.entry((step, output.destination.clone())).or_insert(true) &=
-                matches!(output.change, Change::Delete(_));
-            let fields =
-                output.content.fields.iter().filter(|field| is_work && !field.is_incidental);
-            for field in fields.filter(|field| field.value.contains(char::is_numeric)) {
-                let key = (step, output.destination.clone(), field.name.clone());
-                all.entry(id).or_default().numbers.insert(key, field.value.clone());
+            if !is_idle {
+                let Probe { id, step, .. } = probes[current];
+                all.entry(id).or_default().add_step(step, output, is_work);
             }
             // A batch is written while another record is in hand.
             let named: Vec<_> =
                 (0..=current).filter(|it| self.is_named(probes[*it].id, output)).collect();
-            for &index in if named.is_empty() { std::slice::from_ref(&current) } else { &named } {
+            for &index in
+                if named.is_empty() && !is_idle { std::slice::from_ref(&current) } else { &named }
+            {
                 let effects = all.entry(probes[index].id).or_default();
                 let own = &own[probes[index].id.0];
                 let fields = output.content.fields.iter().filter(|it| !it.is_incidental);
                 let new = fields.flat_map(|it| words(&it.value)).filter(|it| !own.contains(it));
+                let known = (effects.words.len(), effects.work.len());
                 effects.words.extend(new.map(|it| (output.destination.clone(), it)));
                 if is_work {
                     effects.work.insert(output.destination.clone());
@@ -291,6 +318,14 @@ impl Input {
                             .then(|| output.destination.clone()),
                     );
                     last_work = last_work.max(Some(index));
+                    // A window closes by event time, and a periodic snapshot says nothing new.
+                    if let Some(last) = named.last().filter(|_| {
+                        !self.stream.has_windows
+                            && known != (effects.words.len(), effects.work.len())
+                    }) {
+                        let delay = Duration::from_nanos(event.at - probes[*last].at * SECOND);
+                        self.within = self.within.max(ContractPlan::within_for(delay));
+                    }
                 }
             }
         }

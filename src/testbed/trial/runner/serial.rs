@@ -44,7 +44,7 @@ pub(super) type Runner = fn(&Arc<Plan>, u64, Schedule, Option<WallTime>, StartCa
 const PACES: [(Duration, Duration); 2] =
     [(Duration::from_secs(1), TAIL), (Duration::from_secs(12), Duration::from_secs(200))];
 /// How long a serial run usually waits for outputs after its last record.
-pub(super) const TAIL: Duration = Duration::from_secs(65);
+pub(super) const TAIL: Duration = ContractPlan::TAIL;
 /// The second run begins at 01:07:13.250 instead of midnight, so that all times differ but not the date, for which a
 /// database may have a partition.
 const LATER: WallTime = WallTime(1_767_229_633_250);
@@ -141,21 +141,23 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
     }
     let saved = |name| plan.contract.get(name).filter(|contract| contract.is_saved());
     let is_slow = names.iter().filter_map(saved).any(|contract| contract.slow);
-    let trial =
-        |plan: &Plan, is_second: bool, (silence, tail): (Duration, _), caches: &StartCaches| {
-            // A backlog follows a time without input, which shows what timers write by themselves.
-            let delay = if silence == Duration::ZERO { TAIL } else { Duration::ZERO };
-            let mut order = order(plan, is_second && !plan.has_event_time());
-            if silence.is_zero() {
-                // Each part of the stories is a backlog of its own.
-                order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());
-            }
-            let schedule = Schedule { order, delay, silence, tail };
-            tracing::debug!(records = schedule.order.len(), ?silence, "serial run");
-            let plan = Arc::new(with_one_member(plan, is_second, &schedule));
-            let start = is_second.then_some(LATER);
-            Arc::new(run(&plan, 1 + u64::from(is_second), schedule, start, caches.clone()))
-        };
+    let trial = |plan: &Plan,
+                 is_second: bool,
+                 (silence, tail): (Duration, Duration),
+                 caches: &StartCaches| {
+        // A backlog follows a time without input, which shows what timers write by themselves.
+        let delay = if silence == Duration::ZERO { TAIL } else { Duration::ZERO };
+        let mut order = order(plan, is_second && !plan.has_event_time());
+        if silence.is_zero() {
+            // Each part of the stories is a backlog of its own.
+            order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());
+        }
+        let schedule = Schedule { order, delay, silence, tail: tail + plan.output_delay() };
+        tracing::debug!(records = schedule.order.len(), ?silence, "serial run");
+        let plan = Arc::new(with_one_member(plan, is_second, &schedule));
+        let start = is_second.then_some(LATER);
+        Arc::new(run(&plan, 1 + u64::from(is_second), schedule, start, caches.clone()))
+    };
     let key = (training_plan(plan), is_slow);
     let training = TRAININGS.get(&key, || {
         let caches = StartCaches::wanted();

@@ -125,7 +125,7 @@ impl Progress {
         let active = process.last_active.max(process.started);
         let is_in_doubt = !process.unfinished.is_empty()
             || account.uncommitted_by(program.group.as_ref()?, node, false).is_some();
-        let least = if is_in_doubt { LINGER_IN_DOUBT } else { LINGER };
+        let least = if is_in_doubt { LINGER_IN_DOUBT } else { LINGER } + self.plan.output_delay();
         // A program that flushes periodically gets two more periods.
         // In rounds, the longest silence is that of an outage.
         let longest = if self.plan.run.paced { LONGEST_SHARED_TIMER } else { Duration::MAX };
