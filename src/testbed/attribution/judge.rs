@@ -4,7 +4,8 @@
 //!    same content in the serial run, if there is one.
 //! 2. It *counts* as an output that this record owes if the two are equal, apart from what the contract masks. An entry of a
 //!    store counts only as long as it has that value. A hand-written entry has a pattern in place of content, and may name a
-//!    record in further ways, such as by its offset (`declared`).
+//!    record in further ways, such as by its offset (`declared`). A running total that has redelivered records once more
+//!    counts twice (`repeats`).
 //! 3. Otherwise it counts as an alternative, if the contract permits that one and a fault was injected in this round.
 //! 4. Nothing else counts. What belongs to no record is compared by its number or its final value (`totals`).
 //!
@@ -26,6 +27,7 @@ use crate::{
     ids::{self, Slots, Work},
     items::{Fields, Item, is_masked, payload},
     ledger::{Assumption, Ledger, Origin, Write},
+    repeats::repeated,
     serial::Class,
     template::{self, Known, contrast, differences, number},
     terms::{Destination, Owed, Terms},
@@ -138,11 +140,19 @@ impl Judge<'_> {
         for mut item in write.items(&self.ledger.ids, is_whole, mask) {
             let before = reading.effects.len();
             let owners = destination.map(|destination| self.owners(destination, &item));
+            let differing = reading.differing.len();
             for (work, ids) in owners.unwrap_or_default() {
                 let destination = destination.expect("it has owners");
                 self.count(destination, write, &item, (work, ids), reading);
             }
             if reading.effects.len() > before {
+                continue;
+            }
+            if let Some((work, effect)) = destination.and_then(|destination| {
+                repeated(self.plan, &self.ledger.inputs, destination, &item)
+            }) {
+                reading.differing.truncate(differing);
+                reading.effects.extend([(work, effect); 2]);
                 continue;
             }
             let compared = destination.and_then(|destination| destination.compared(&item.fields));

@@ -20,6 +20,7 @@
 //! | `terms` | what each record owes under a contract |
 //! | `judge` | which of those outputs a write is |
 //! | `declared` | the inputs that the output of a hand-written entry names, and the ids that programs declare |
+//! | `repeats` | recognizes a running total that has counted a redelivered record again |
 //! | `totals` | compares the outputs that belong to no single record |
 //! | `questions` | finds the proposals on which a verdict depends |
 //! | `fold` | applies those to each event, and returns the events that follow |
@@ -32,6 +33,7 @@ mod judge;
 mod ledger;
 mod propose;
 mod questions;
+mod repeats;
 mod serial;
 mod template;
 mod terms;

@@ -14,13 +14,11 @@ use crate::{
     items::{Fields, MASKED},
     judge::Judge,
     ledger::{DELETED, Write},
+    repeats::sums,
     serial::Class,
     template::{contrast, differences, increment, number, quoted, words},
     terms::{Destination, Entry},
 };
-
-/// The most sums of excused shares that are tried for one number.
-const MAX_SUMS: usize = 10_000;
 
 /// What only Kafka's final logs can tell.
 pub trait FinalLogs {
@@ -347,16 +345,7 @@ impl Totals<'_> {
             };
             let steps =
                 shares().map(|at| -step(at)).chain(vec![step(entry.len() - 1); self.spare()]);
-            let mut sums = BTreeSet::from([0_i64]);
-            for step in steps {
-                let more: Vec<_> = sums
-                    .iter()
-                    .map(|sum| sum.saturating_add(step))
-                    .take(MAX_SUMS - sums.len())
-                    .collect();
-                sums.extend(more);
-            }
-            !self.is_copied(entry, name) && sums.contains(&increment(goal, value))
+            !self.is_copied(entry, name) && sums(steps).contains(&increment(goal, value))
         };
         differences(actual, goal).iter().all(is_right)
     }
