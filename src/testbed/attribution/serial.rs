@@ -30,7 +30,8 @@ fn sizes(plan: &Plan, source: &str) -> Option<(u64, u64)> {
     let producer = plan.producers.get(source).filter(|producer| !producer.is_program());
     let producer =
         producer.map(|producer| (producer.records, producer.samples.len().max(1) as u64));
-    producer.or_else(|| Some((plan.callers.get(source)?.requests, 1)))
+    producer
+        .or_else(|| plan.callers.get(source).map(|caller| (caller.requests, caller.story_length())))
 }
 
 impl Class {

@@ -169,15 +169,17 @@ impl Stage {
         Some(stage)
     }
 
-    /// True if its rounds send stories: consecutive samples with the same key.
+    /// True if its rounds send stories: consecutive samples with the same key, or of a caller.
     pub fn has_stories(&self) -> bool {
         let mut producers =
             self.plan.producers.iter().filter(|(_, producer)| producer.key.is_some());
         self.plan.run.paced
-            && producers.any(|(name, producer)| {
-                let pass = keys_and_partitions(&self.plan, name, producer.samples.len() as u64, 1);
-                pass.unwrap_or_default().windows(2).any(|pair| pair[0].0 == pair[1].0)
-            })
+            && (self.plan.callers.values().any(|caller| caller.story_length() > 1)
+                || producers.any(|(name, producer)| {
+                    let pass =
+                        keys_and_partitions(&self.plan, name, producer.samples.len() as u64, 1);
+                    pass.unwrap_or_default().windows(2).any(|pair| pair[0].0 == pair[1].0)
+                }))
     }
 
     /// True if a story goes on in another topic after this one, and no contract rules out that this one lags.
@@ -262,7 +264,7 @@ impl Stage {
 /// Returns the templates of the values of a producer, or of the requests of a caller.
 fn templates<'p>(plan: &'p Plan, source: &str) -> Vec<&'p TextTemplate> {
     match plan.callers.get(source) {
-        Some(caller) => caller.body.iter().chain([&caller.call]).collect(),
+        Some(caller) => caller.body.iter().chain([&caller.call]).chain(&caller.samples).collect(),
         None => {
             plan.producers[source].samples.iter().chain([&plan.producers[source].value]).collect()
         }

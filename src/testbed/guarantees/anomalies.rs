@@ -93,11 +93,13 @@ anomalies! {
     /// A request has the caller's effect more than once.
     RequestRepeated { request: &'a Request, hop: usize }
     /// The record of a request follows that of a later request with the same key. Each comes with its `Reached` event.
-    RequestOvertaken { key: &'a str, late: (&'a Request, EventId), overtaking: (&'a Request, EventId) }
+    /// Without a key, both are of one story.
+    RequestOvertaken { key: Option<&'a str>, late: (&'a Request, EventId), overtaking: (&'a Request, EventId) }
     /// A number or a final value at an output differs from the serial run.
     Deviated { event: &'a Event, output: &'a str, how: Deviation, what: &'a str }
     /// The output records of one key are in two partitions. Each comes with its event.
-    OutputsSplit { key: &'a str, outputs: [(&'a TopicPartition, EventId); 2] }
+    /// Without a key, they are of one story of requests.
+    OutputsSplit { key: Option<&'a str>, outputs: [(&'a TopicPartition, EventId); 2] }
     /// One piece of work was completed from two copies. Each copy comes with the event that completed it.
     CopyRepeated { measure: Measure, copies: [(SeenRecord<'a>, EventId); 2] }
     /// A commit covers these offsets, whose records were not finished.

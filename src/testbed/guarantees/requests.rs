@@ -4,7 +4,7 @@ use retrial_history::Uncertainty;
 use retrial_model::{HiddenWork, Model};
 use retrial_plan::Exemption;
 
-use crate::anomalies::{RequestLost, RequestOvertaken, RequestRepeated};
+use crate::anomalies::{OutputsSplit, RequestLost, RequestOvertaken, RequestRepeated};
 use crate::check::{Check, Unknown};
 
 /// Runs a check for each effect of the caller, or for the one with this name. It is unknown if they could not all be seen.
@@ -97,6 +97,7 @@ pub(crate) fn at_most_once<'a>(
 /// first sent after it was accepted. For an input, the records are in the order of the declarations.
 ///
 /// *Examines* the first committed record of each accepted request, if the effect is a topic and an earlier record has its key.
+/// If the caller has `samples` and a contract, each story counts as a key, and its records must be in one partition.
 ///
 /// *Does not check* rows and calls, which have no key, or a key in several partitions (`key-order` does).
 pub(crate) fn in_key_order<'a>(
@@ -104,12 +105,18 @@ pub(crate) fn in_key_order<'a>(
     caller: &'a str,
     output: Option<&str>,
 ) -> Check<'a> {
+    let samples = model.contract(caller).and_then(|contract| contract.owed_by_sample.get(caller));
+    let length = samples.map(|samples| samples.len() as u64).filter(|length| *length > 1);
     at_effects(model, caller, output, |hop| {
         let firsts = model.requests.of(caller).filter_map(|request| {
             let records =
                 request.effects(hop).filter_map(|it| Some((it.output.as_ref()?, it.event)));
             let placed = records.filter_map(|(it, event)| {
-                Some((*model.copies_of(it).first()?, model.key_of(it)?, event))
+                let stream = match length {
+                    Some(length) => (None, Some(request.number / length)),
+                    None => (Some(model.key_of(it)?), None),
+                };
+                Some((*model.copies_of(it).first()?, stream, event))
             });
             Some((placed.min()?, request, request.accepted?))
         });
@@ -117,16 +124,22 @@ pub(crate) fn in_key_order<'a>(
         firsts.sort_by_key(|it| it.0);
         let (mut check, mut latest, mut late) =
             (Check::default(), std::collections::BTreeMap::new(), Vec::new());
-        for (((partition, _), key, event), request, accepted) in firsts {
-            check.checked += u64::from(latest.contains_key(&(partition, key)));
+        let (mut homes, mut split) = (std::collections::BTreeMap::new(), Vec::new());
+        for (((partition, _), stream @ (key, story), event), request, accepted) in firsts {
+            let home = story.map(|story| *homes.entry(story).or_insert((partition, event)));
+            if let Some(home) = home.filter(|home| home.0 != partition) {
+                check.checked += 1;
+                split.push(OutputsSplit { key, outputs: [home, (partition, event)] });
+            }
+            check.checked += u64::from(latest.contains_key(&(partition, stream)));
             let sent = request.attempts.first().copied().unwrap_or(accepted);
-            let known = latest.entry((partition, key)).or_insert((sent, (request, event)));
+            let known = latest.entry((partition, stream)).or_insert((sent, (request, event)));
             if accepted < known.0 {
                 late.push(RequestOvertaken { key, late: (request, event), overtaking: known.1 });
             } else if sent > known.0 {
                 *known = (sent, (request, event));
             }
         }
-        check.with(late)
+        check.with(late).with(split)
     })
 }

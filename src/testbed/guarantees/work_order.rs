@@ -109,8 +109,10 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
         if let Some((key, partition)) = stream.0.zip(output) {
             let home = *homes.entry((stream, &partition.topic)).or_insert((partition, event));
             split.extend(
-                (home.0 != partition)
-                    .then_some(OutputsSplit { key, outputs: [home, (partition, event)] }),
+                (home.0 != partition).then_some(OutputsSplit {
+                    key: Some(key),
+                    outputs: [home, (partition, event)],
+                }),
             );
         }
         let stream = (record.partition, timeline.created(), stream, output);

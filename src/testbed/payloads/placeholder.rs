@@ -122,17 +122,28 @@ impl<'r> Values<'r> {
     }
 }
 
-/// Returns a placeholder of the template that does not exist, or that needs a sample.
-pub fn unknown_placeholder(template: &TextTemplate) -> Option<&str> {
-    template
-        .other_placeholders()
-        .find(|it| Placeholder::parse(it).is_none_or(Placeholder::needs_sample))
+/// Returns a placeholder of the template that does not exist, or that cannot be expanded for each of the samples.
+pub fn unknown_placeholder<'t>(
+    template: &'t TextTemplate,
+    samples: &[TextTemplate],
+) -> Option<&'t str> {
+    let fails = |placeholder| {
+        (0..samples.len().max(1) as u64)
+            .any(|number| Values::new("", number, 0, samples).expand(placeholder).is_err())
+    };
+    template.other_placeholders().find(|inside| Placeholder::parse(inside).is_none_or(fails))
 }
 
-/// Renders a template for a sender without samples. `now` is in milliseconds since the Unix epoch. A template with a
-/// placeholder that cannot be expanded keeps all but those of the number.
-pub fn render(sender: &str, number: u64, now: i64, template: &TextTemplate) -> String {
-    Values::new(sender, number, now, &[])
+/// Renders a template of a request. `now` is in milliseconds since the Unix epoch. A template with a placeholder that cannot
+/// be expanded keeps all but those of the number.
+pub fn render(
+    sender: &str,
+    number: u64,
+    now: i64,
+    template: &TextTemplate,
+    samples: &[TextTemplate],
+) -> String {
+    Values::new(sender, number, now, samples)
         .render(template)
         .unwrap_or_else(|_| template.render(number))
 }

@@ -27,6 +27,10 @@ pub struct CallerPlan {
     /// the path must identify the request, as a value identifies a record, unless there is a `response-id`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<TextTemplate>,
+    /// The story of one entity, which the requests repeat: one line for each request, for {sample} and {sample.FIELD}.
+    /// {pass+1} counts the stories. A request waits for the one before it in its story, and is not sent if that has failed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub samples: Vec<TextTemplate>,
     /// The field of a JSON response that has the id which the program has given the request: "id", or "data.id". The
     /// effects are then found by that id, and the requests may all be equal. An attempt whose response breaks off has
     /// failed. If an effect has an id that no response gave, `effect-at-most-once` is unknown, unless it is violated.
@@ -54,7 +58,7 @@ pub struct CallerPlan {
     /// = "orders" }]. They are not required. They let a violation name the hop that lost or repeated the request.
     #[serde(default, skip_serializing_if = "Effects::is_empty")]
     pub via: Effects,
-    /// True in a serial run that sends the last request first. Not a key of scenario files.
+    /// True in a serial run that sends the last story first. Not a key of scenario files.
     #[serde(skip)]
     pub is_reversed: bool,
 }
@@ -81,6 +85,7 @@ impl CallerPlan {
             every: every(),
             start: Start::default(),
             body: None,
+            samples: Vec::new(),
             response_id: None,
             headers: IndexMap::new(),
             timeout: timeout(),
@@ -90,6 +95,11 @@ impl CallerPlan {
             via: Effects::default(),
             is_reversed: false,
         }
+    }
+
+    /// Returns the number of requests in a story, which is at least 1.
+    pub fn story_length(&self) -> u64 {
+        self.samples.len().max(1) as u64
     }
 
     /// Returns the hops of a request: those of `via`, and last its effect.

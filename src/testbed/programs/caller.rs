@@ -1,20 +1,23 @@
 //! A simulated HTTP client: sends its requests to a real program, and retries them as the plan specifies.
 
-use std::{io, sync::Arc};
+use std::{cmp::Reverse, collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use retrial_env::{Address, Env, Lock, Stream};
+use retrial_env::{Address, Env, Instant, Lock, Stream};
 use retrial_history::{
     Content, EventId, Field, Input, NodeName, ProgramEvent, Source, Uncertainty,
 };
 use retrial_machines::{Exit, Program, sample, with_host_names};
-use retrial_plan::{CallerPlan, ServiceCall, TextTemplate};
+use retrial_plan::{CallerPlan, Irregularity, ServiceCall, TextTemplate};
 use retrial_sinks::{Context, MAX_HEADERS, chunked};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 /// The most bytes that are read of a response.
 const MAX_RESPONSE_BYTES: u64 = 1 << 20;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The time between two interleaved stories, so that a fault does not fail the requests of all.
+const STAGGER: Duration = Duration::from_millis(500);
 
 struct Caller {
     name: NodeName,
@@ -22,6 +25,8 @@ struct Caller {
     context: Context,
     /// The number of the next request. A restart continues with it.
     next: Lock<u64>,
+    /// Whether the latest request of each unfinished story was accepted, by its number.
+    accepted: Lock<BTreeMap<u64, bool>>,
 }
 
 /// Installs every caller of the plan on its machine, without starting it.
@@ -32,6 +37,7 @@ pub fn add_callers(context: &Context) {
             plan: plan.clone(),
             context: context.clone(),
             next: Lock::default(),
+            accepted: Lock::default(),
         });
         let program: Program = Arc::new(move |env, _| {
             Box::pin(Arc::clone(&caller).run(with_host_names(
@@ -51,9 +57,26 @@ impl Caller {
         let mut open = FuturesUnordered::new();
         let mut due = env.clock.now();
         let (mut ordered, mut every) = (0, None);
+        let (first, length) = (*self.next.lock(), self.plan.story_length());
+        let mut reversed =
+            Vec::from_iter((0..self.plan.requests).filter(|_| self.plan.is_reversed));
+        reversed.sort_by_key(|number| Reverse(number / length));
         loop {
             if ordered == 0 {
                 let order = self.context.machines.take_order(&self.name);
+                if let Some(order) =
+                    order.as_ref().filter(|order| order.with == Some(Irregularity::Interleaved))
+                {
+                    let (from, gap) =
+                        (*self.next.lock(), order.every.unwrap_or(self.plan.every).max.0);
+                    *self.next.lock() += order.records;
+                    for number in from..from + order.records {
+                        let wait = gap * (number % length) as u32
+                            + STAGGER * (number / length - from / length) as u32;
+                        open.push(self.in_turn(&env, number, first, due + wait));
+                    }
+                    continue;
+                }
                 (ordered, every) = order.map_or((0, None), |it| (it.records, it.every));
             }
             if ordered == 0
@@ -67,8 +90,8 @@ impl Caller {
                 Some(()) = open.next() => {}
                 () = env.clock.sleep_until(due) => {
                     let mut next = self.next.lock();
-                    let number = if self.plan.is_reversed { self.plan.requests - 1 - *next } else { *next };
-                    open.push(self.request(&env, number));
+                    let number = reversed.get(*next as usize).copied().unwrap_or(*next);
+                    open.push(self.in_turn(&env, number, first, due));
                     *next += 1;
                     ordered = ordered.saturating_sub(1);
                     due = due + sample(&every.unwrap_or(self.plan.every), &mut rng);
@@ -79,13 +102,32 @@ impl Caller {
         Exit::Graceful
     }
 
-    /// Sends one request, until it succeeds or may not be retried.
-    async fn request(&self, env: &Env, number: u64) {
+    /// Sends a request once it is due, and the one before it in its story has ended. `first` is the first since the caller's start.
+    ///
+    /// A request that has failed may have taken effect or not, so no serial run shows what the rest of its story would cause.
+    async fn in_turn(&self, env: &Env, number: u64, first: u64, due: Instant) {
+        let length = self.plan.story_length();
+        let previous = (!number.is_multiple_of(length)).then(|| number - 1);
+        let is_open = |previous| previous >= first && !self.accepted.lock().contains_key(&previous);
+        while env.clock.now() < due || previous.is_some_and(is_open) {
+            env.clock.sleep_until(due.max(env.clock.now() + POLL_INTERVAL)).await;
+        }
+        let is_wanted =
+            previous.is_none_or(|previous| self.accepted.lock().remove(&previous) == Some(true));
+        let is_accepted = self.request(env, number, is_wanted).await;
+        if !(number + 1).is_multiple_of(length) {
+            self.accepted.lock().insert(number, is_accepted);
+        }
+    }
+
+    /// Makes one request. If it `is_wanted`, sends it until it succeeds or may not be retried. Returns true if it is accepted.
+    async fn request(&self, env: &Env, number: u64, is_wanted: bool) -> bool {
         let CallerPlan { call, body, headers, timeout, retries, backoff, response_id, .. } =
             &self.plan;
         let now = env.clock.wall_time().0;
-        let render =
-            |template: &TextTemplate| retrial_payloads::render(&self.name, number, now, template);
+        let render = |template: &TextTemplate| {
+            retrial_payloads::render(&self.name, number, now, template, &self.plan.samples)
+        };
         let ServiceCall { method, service, port, path } =
             render(call).parse().expect("the plan was checked");
         let body = body.as_ref().map(render).unwrap_or_default();
@@ -99,7 +141,7 @@ impl Caller {
         let head: String = all.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
         let message = format!("{method} {path} HTTP/1.1\r\n{head}\r\n{body}");
         let address = Address::new(service, port);
-        for attempt in 1..=retries + 1 {
+        for attempt in (1..=retries + 1).filter(|_| is_wanted) {
             let line = format!("{method} {path}").into();
             self.record(ProgramEvent::Requested { request: number, attempt, line });
             let deadline = env.clock.now() + timeout.0;
@@ -109,6 +151,7 @@ impl Caller {
                 () = env.clock.sleep_until(deadline) => Err(format!("no response within {timeout}")),
             };
             let status = response.as_ref().map(|it| it.status).map_err(|why| why.as_str().into());
+            let is_accepted = matches!(status, Ok(200..300));
             let is_final = !matches!(status, Err(_) | Ok(408 | 429 | 500..));
             let responded = self.record(ProgramEvent::Responded { request: number, status });
             if let Ok(Response { stream, body, .. }) = response {
@@ -124,10 +167,11 @@ impl Caller {
                 }
             }
             if is_final || attempt > *retries {
-                return;
+                return is_accepted;
             }
             env.clock.sleep_until(env.clock.now() + backoff.0).await;
         }
+        false
     }
 
     fn record_request(&self, number: u64, target: &str, headers: &[(String, String)], body: &str) {

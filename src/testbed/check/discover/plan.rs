@@ -345,7 +345,7 @@ impl Builder<'_> {
         let sources = match self.purpose {
             Purpose::Probes(start) => {
                 probes = input.probes(start);
-                // A caller has one template.
+                // The samples of a caller would be one story.
                 let size = if program.request.is_some() { 1 } else { usize::MAX };
                 let sources = probes.iter().flat_map(|own| own.chunks(size)).map(|own| {
                     let gap = own.get(1).map_or(0, |second| 1_000 * (second.at - own[0].at));
@@ -394,9 +394,17 @@ impl Builder<'_> {
             [] => CONSTANT.to_owned(),
             _ => format!("{{sample.{}}}", first.texts().count()),
         });
-        if program.request.is_none()
-            && (samples.len() > 1 || first.texts().any(|text| text.contains(LITERAL_BRACE)))
+        let mut samples = Vec::from_iter(samples.into_iter().cloned());
+        // The slash stays in the caller's address.
+        for path in samples
+            .iter_mut()
+            .chain([&mut first])
+            .filter(|_| program.request.is_some())
+            .flat_map(|sample| &mut sample.key)
         {
+            *path = path.strip_prefix('/').unwrap_or(path).to_owned();
+        }
+        if samples.len() > 1 || first.texts().any(|text| text.contains(LITERAL_BRACE)) {
             let json = samples.iter().enumerate().map(|(index, sample)| {
                 sample
                     .texts()
@@ -417,7 +425,7 @@ impl Builder<'_> {
             headers.map(|(name, value)| (name.clone(), TextTemplate(value.clone()))).collect();
         if let Some(call) = program.request.as_ref().map(|request| &request.call) {
             let line = format!(
-                "{} http://{}:{}{}",
+                "{} http://{}:{}/{}",
                 call.method,
                 self.names[0],
                 call.port,
@@ -429,6 +437,7 @@ impl Builder<'_> {
                 every,
                 body,
                 headers,
+                samples: lines,
                 ..CallerPlan::new(TextTemplate(line), count)
             };
             if !caller.headers.keys().any(|name| name.eq_ignore_ascii_case("host")) {

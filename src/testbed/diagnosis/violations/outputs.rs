@@ -39,8 +39,10 @@ pub(super) fn deviated(case: &Case<'_>, group: &str, all: &[Deviated<'_>]) -> Ve
 pub(super) fn split(group: &str, all: &[OutputsSplit<'_>]) -> Vec<Violation> {
     let OutputsSplit { key, outputs } = all[0];
     let [(one, _), (other, _)] = outputs;
+    let (whose, key) =
+        key.map_or(("one story".to_owned(), "that story"), |key| (format!("the key {key}"), key));
     let what = format!(
-        "{group} sent the outputs of the key {key} to {one} and to {other}, so they have no order"
+        "{group} sent the outputs of {whose} to {one} and to {other}, so they have no order"
     );
     let why = outputs.map(|(partition, event)| {
         Evidence::new(event, format!("an output of {key} went to {partition}"))

@@ -62,8 +62,9 @@ pub(super) fn repeated(
 
 pub(super) fn overtaken(all: &[RequestOvertaken<'_>]) -> Vec<Violation> {
     let RequestOvertaken { key, late, overtaking } = all[0];
+    let same = key.map_or("in the same story".to_owned(), |key| format!("with the same key {key}"));
     let what = format!(
-        "{} took effect after {}, which came later with the same key {key}",
+        "{} took effect after {}, which came later {same}",
         names(&[late.0]),
         names(&[overtaking.0])
     );

@@ -30,11 +30,11 @@ pub(super) fn caller(
     within("requests", requests, 1..=MAX_REQUESTS, at, found);
     within("retries", caller.retries, 0..=MAX_RETRIES, at, found);
     target(&caller.call, plan, references, at.value("call"), found);
-    template(&caller.call, at.value("call"), found);
-    caller.body.iter().for_each(|body| template(body, at.value("body"), found));
+    template(&caller.call, caller, at.value("call"), found);
+    caller.body.iter().for_each(|body| template(body, caller, at.value("body"), found));
     for (name, value) in &caller.headers {
         let place = at.inner("headers").entry(name);
-        template(value, place, found);
+        template(value, caller, place, found);
         header(name, &value.0, place, found);
     }
     if let Some(field) = &caller.response_id {
@@ -44,7 +44,12 @@ pub(super) fn caller(
                 .help("write \"id\", or \"data.id\" for a nested one");
         }
     } else if caller.requests > 1
-        && !caller.body.iter().chain([&caller.call]).any(TextTemplate::is_varied)
+        && !caller
+            .body
+            .iter()
+            .chain([&caller.call])
+            .chain(&caller.samples)
+            .any(TextTemplate::is_varied)
     {
         found
             .add(at.value("body"), "nothing tells the requests apart")
@@ -157,10 +162,10 @@ fn target(
     }
 }
 
-fn template(template: &TextTemplate, place: Place, found: &mut Findings) {
-    if let Some(unknown) = retrial_payloads::unknown_placeholder(template) {
+fn template(template: &TextTemplate, caller: &CallerPlan, place: Place, found: &mut Findings) {
+    if let Some(unknown) = retrial_payloads::unknown_placeholder(template, &caller.samples) {
         found
             .add(place, format!("unknown placeholder `{{{unknown}}}`"))
-            .help("a request can have {i}, {i%4}, {uuid}, {id}, {now} and {millis}");
+            .help("a request can have {i}, {i%4}, {uuid}, {id}, {now}, {millis}, and the fields that all of its `samples` have");
     }
 }
