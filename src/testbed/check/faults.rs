@@ -171,7 +171,7 @@ impl Site<'_> {
             Fault::HotKey if repeats_keys && stage.judges_extras(name) => send(Basic::HotKey),
             Fault::Backlog if stage.judges_extras(name) => send(Basic::Backlog),
             // The round sends its input late.
-            Fault::Lag if stage.may_lag(topic) => self.first(Action::Note),
+            Fault::Lag if !stage.lagging(topic).is_empty() => self.first(Action::Note),
             // The round's load is the backlog.
             Fault::Backlog => self.first(Action::Note),
             // A consumer that keeps up sees no gap within a poll. The trial's producers have the transactions.

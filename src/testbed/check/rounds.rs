@@ -166,13 +166,7 @@ impl Round {
     /// Returns when a send begins, in a round whose fault waits for no action. Positions count from 1.
     fn delay(&self, stage: &Stage, position: u64, send: &Action) -> Span {
         let Injection { fault, point, .. } = &self.faults[0];
-        let lags = |actor| {
-            stage
-                .plan
-                .producers
-                .get(actor)
-                .is_some_and(|producer| producer.topic == *point.kind.what)
-        };
+        let lags = |actor| stage.lagging(&point.kind.what).contains(&actor);
         match send {
             Action::Send { actor, .. } if *fault == Fault::Lag && lags(actor) => LAG,
             _ if stage.plan.has_followers() => Span::default(),

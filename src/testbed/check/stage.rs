@@ -182,12 +182,27 @@ impl Stage {
                 }))
     }
 
-    /// True if a story goes on in another topic after this one, and no contract rules out that this one lags.
-    pub fn may_lag(&self, topic: &str) -> bool {
+    /// Returns the producers that lag with this topic, unless a contract rules that out: all of them if a story goes on in
+    /// another topic, and otherwise those with the first key of a story that has several.
+    pub fn lagging(&self, topic: &str) -> Vec<&String> {
         let producers = &self.plan.producers;
-        let others = producers.values().filter(|producer| producer.topic != topic);
-        others.flat_map(|producer| &producer.follows).any(|first| producers[first].topic == topic)
-            && !self.plan.rules_out_lag(topic)
+        let links = producers
+            .values()
+            .filter_map(|later| Some((&producers[later.follows.as_ref()?], later)));
+        let mut links =
+            links.filter(|(first, _)| first.topic == topic && !self.plan.rules_out_lag(topic));
+        let is_left = links.clone().any(|(_, later)| later.topic != topic);
+        let first = links
+            .find(|(first, later)| first.key.is_none() || first.key != later.key)
+            .map(|(first, _)| first);
+        let own = producers.iter().filter(|(_, own)| {
+            own.topic == topic
+                && (is_left
+                    || first.is_some_and(|first| {
+                        first == *own || (first.key.is_some() && first.key == own.key)
+                    }))
+        });
+        own.map(|(name, _)| name).collect()
     }
 
     /// True if an output may depend on the earlier records of its entity, so that no fault may add or remove one.

@@ -5,7 +5,8 @@
 //! record owes is in the contract.
 //!
 //! A story takes the place of its variant if the program accepts it, and if it tests something new: the order of a key,
-//! a number that the program remembers, or an entry that returns after its removal. Others would only get a longer contract.
+//! a number that the program remembers, an entry that events update, or one that returns after its removal.
+//! Others would only get a longer contract.
 
 use std::{cmp::Reverse, sync::Arc, time::Duration};
 
@@ -16,7 +17,7 @@ use retrial_types::{SortedMap, SortedSet};
 
 use super::samples::Sample;
 use super::streams::Stream;
-use super::variants::{Chain, Variant};
+use super::variants::{Chain, StoryKind, Variant};
 use crate::outputs::looks_like_work;
 
 /// The seconds between two probes.
@@ -55,6 +56,10 @@ pub(super) struct Effects {
     removes: SortedMap<(usize, Arc<str>), bool>,
     /// The entries that it has written, by destination and key.
     entries: SortedSet<(Arc<str>, Arc<str>)>,
+    /// What its second sample has written to the entries of the first.
+    updates: Vec<Output>,
+    /// The entries of the first.
+    created: SortedSet<(Arc<str>, Arc<str>)>,
     /// The first line that reports an error.
     pub error: Option<String>,
     pub has_failed: bool,
@@ -129,6 +134,14 @@ impl Effects {
     fn add_step(&mut self, step: usize, output: &Output, is_work: bool) {
         *self.removes.entry((step, output.destination.clone())).or_insert(true) &=
             matches!(output.change, Change::Delete(_));
+        if let (Change::Set(key), true) =
+            (&output.change, is_work && output.medium != Medium::Expiring)
+        {
+            let entry = (output.destination.clone(), key.clone());
+            self.updates
+                .extend((step == 1 && self.created.contains(&entry)).then(|| output.clone()));
+            self.created.extend((step == 0).then_some(entry));
+        }
         let fields = output.content.fields.iter().filter(|field| is_work && !field.is_incidental);
         for field in fields.filter(|field| field.value.contains(char::is_numeric)) {
             self.numbers.insert(
@@ -144,13 +157,31 @@ impl Effects {
             .find(|name| words(name).any(|it| ["dlq", "dlt", "dead", "deadletter"].contains(&&*it)))
     }
 
-    /// True if the second record of a story changes a number that is the same for the first records of two entities, as a
-    /// running total does. A time or a serial key differs for those too.
-    fn depends_on_history(&self, single: &Effects) -> bool {
-        self.numbers.iter().any(|(key @ (_, destination, field), first)| {
+    /// Returns the destinations at which the second record of a story changes a number that is the same for the first records
+    /// of two entities, as a running total does. A time or a serial key differs for those too.
+    fn totals(&self, single: &Effects) -> Vec<&Arc<str>> {
+        let totals = self.numbers.iter().filter(|&(key @ (_, destination, field), first)| {
             let second = self.numbers.get(&(1, destination.clone(), field.clone()));
             single.numbers.get(key) == Some(first) && second.is_some_and(|second| second != first)
-        })
+        });
+        totals.map(|((_, destination, _), _)| destination).collect()
+    }
+
+    /// True if the records of a story add to entries, and cause nothing else that depends on their order.
+    fn only_accumulates(&self, single: &Effects) -> bool {
+        let totals = self.totals(single);
+        let is_updated =
+            |name: &&Arc<str>| self.updates.iter().any(|update| update.destination == **name);
+        !totals.is_empty()
+            && totals.iter().all(is_updated)
+            && self
+                .work
+                .iter()
+                .all(|name| (0..2).all(|step| self.removes.contains_key(&(step, name.clone()))))
+            && self
+                .words
+                .iter()
+                .all(|word| !self.work.contains(&word.0) || single.words.contains(word))
     }
 
     /// True if the sample with this index has caused work before the next was sent.
@@ -391,17 +422,38 @@ impl Input {
                     Reverse(*index),
                 )
             })?;
-        let story = stories.into_iter().find(|(_, Variant { samples, .. }, story)| {
-            // A store is flushed too late to show what each record has caused.
-            let has_store = self.stream.has_store;
-            index == 0
-                && (has_store || story.works_at(samples.len() - 1) == story.works_at(0))
-                && (story.error.is_none() || effects.error.is_some())
-                && match variant.samples.len() {
-                    1 => self.needs_order || has_store || story.depends_on_history(effects),
-                    count => effects.undoes_first(count - 1),
-                }
-        });
+        let first = self.chains[chain]
+            .variants
+            .iter()
+            .position(|variant| variant.entity.is_some() && variant.kind != StoryKind::Unordered);
+        let story =
+            stories.into_iter().find(|(own, Variant { samples, kind, of_second, .. }, story)| {
+                // A store is flushed too late to show what each record has caused.
+                let has_store = self.stream.has_store;
+                index == 0
+                    && (has_store || story.works_at(samples.len() - 1) == story.works_at(0))
+                    && (story.error.is_none() || effects.error.is_some())
+                    && match variant.samples.len() {
+                        _ if *kind == StoryKind::Unordered => {
+                            !self.needs_order && !has_store && story.only_accumulates(effects)
+                        }
+                        1 if Some(*own) == first
+                            && (self.needs_order
+                                || has_store
+                                || !story.totals(effects).is_empty()) =>
+                        {
+                            true
+                        }
+                        // An update with an equal value would only hide the loss of another.
+                        1 => {
+                            *kind == StoryKind::Events
+                                && story.updates.iter().any(|update| {
+                                    of_second.iter().any(|word| has_word(update, word))
+                                })
+                        }
+                        count => effects.undoes_first(count - 1),
+                    }
+            });
         Some(story.map_or((variant, effects), |(_, variant, effects)| (variant, effects)))
     }
 
@@ -441,7 +493,8 @@ impl Input {
             .map(|(id, it)| (&self.chains[id.0].samples[0], it))
     }
 
-    /// True if related chains have met in the program: their originals write one entry, or one causes what its copy with other
+    /// True if related chains have met in the program: their originals write one entry, the first has no work of its own,
+    /// or one causes what its copy with other
     /// ids does not.
     pub fn needs_links(&self) -> bool {
         let pairs =
@@ -454,7 +507,16 @@ impl Input {
                 };
                 // The first variant has the most new ids.
                 let copy = self.tried.get(&(pair[1], Some(0))).filter(|copy| copy.follows(later));
-                first.entries.iter().any(|entry| later.entries.contains(entry))
+                let mut shared =
+                    first.entries.iter().filter(|entry| later.entries.contains(*entry));
+                let [one, other] = pair.map(|chain| &self.chains[chain].samples[0]);
+                if one.has_layout_of(other) {
+                    // Records of one topic often have a tenant or a product in common, which needs no story.
+                    return copy
+                        .is_some_and(|copy| shared.any(|entry| !copy.entries.contains(entry)));
+                }
+                shared.next().is_some()
+                    || first.work.is_empty()
                     || copy.is_none_or(|copy| {
                         later.work != copy.work
                             || later.words.iter().any(|word| {

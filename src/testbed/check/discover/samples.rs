@@ -90,6 +90,11 @@ impl Sample {
         Sample { value: TIME.replace_all(&self.value, moved).into_owned(), ..self.clone() }
     }
 
+    /// True if one simulated producer can send both, and Kafka keeps their order.
+    pub(super) fn is_ordered_with(&self, other: &Sample) -> bool {
+        self.has_layout_of(other) && self.key.is_some() && self.key == other.key
+    }
+
     /// True if one simulated producer can send both.
     pub(super) fn has_layout_of(&self, other: &Sample) -> bool {
         self.topic == other.topic

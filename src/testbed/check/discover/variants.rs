@@ -4,10 +4,10 @@
 //! the samples whose order Kafka keeps, so each pass is a history that the program could see in production. Names and shapes
 //! only suggest which words are ids. Whether one may change, or refers to something that has to exist, is tried (`probes`).
 //!
-//! The last variant may be a *story*: further records about the entity that the key names, each with its own event ids. A single
+//! The last variants may be *stories*: further records about the entity that an id names, each with its own event ids. A single
 //! sample is repeated, and several are followed by the first again, as in save, delete, save.
 //!
-//! Samples of different topics that have an id in common can be *linked* into one chain, which is then a story itself.
+//! Samples of different topics or keys that have an id in common can be *linked* into one chain, which is then a story itself.
 //!
 //! Texts are edited in place and never parsed, which keeps their layout and works for any textual format.
 
@@ -23,6 +23,8 @@ use super::samples::Sample;
 const PASSES: u64 = 2_000;
 /// The copies of a sample in a story. Each has its share of an id's range, since a trial has that many times fewer passes.
 const STORY: u64 = 3;
+/// The most stories with different values, and the most with another entity than the key.
+const MAX_STORIES: usize = 2;
 const MAX_IDS: usize = 16;
 /// The most variants of one chain that change different ids.
 const MAX_VARIANTS: usize = 9;
@@ -95,6 +97,21 @@ pub(super) struct Variant {
     pub entity: Option<String>,
     /// One more record for the story of a single sample.
     pub further: Option<Sample>,
+    /// The words of a story's second record that its first lacks.
+    pub of_second: Vec<String>,
+    pub kind: StoryKind,
+}
+
+/// How the records of a story are related.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum StoryKind {
+    /// They have one key.
+    #[default]
+    Plain,
+    /// They have one key, and each has an id of its own.
+    Events,
+    /// They refer to one entity, which is not their key. So Kafka keeps no order between them.
+    Unordered,
 }
 
 /// A word of a sample.
@@ -113,12 +130,12 @@ struct Word {
 struct Ranges(SortedMap<(String, u32), u64>);
 
 fn is_linked(samples: &[Sample]) -> bool {
-    samples.iter().any(|sample| !sample.has_layout_of(&samples[0]))
+    samples[1..].iter().any(|sample| !sample.is_ordered_with(&samples[0]))
 }
 
-/// True if two samples of different layouts have an id in common.
+/// True if two samples of different layouts or keys have an id in common.
 fn are_related(one: &Sample, other: &Sample) -> bool {
-    !one.has_layout_of(other) && one.origin != other.origin && {
+    !one.is_ordered_with(other) && one.origin != other.origin && {
         let (all, likely) = ids(&[one.clone(), other.clone()]);
         all[..likely].iter().any(|id| id.iter().any(|word| word.at.0 != id[0].at.0))
     }
@@ -136,8 +153,7 @@ pub(super) fn chains(
     for (index, sample) in samples.iter().enumerate() {
         let continues = |earlier: &usize| {
             let earlier = &samples[*earlier];
-            (earlier.has_layout_of(sample) && earlier.key.is_some() && earlier.key == sample.key)
-                || (links && are_related(earlier, sample))
+            earlier.is_ordered_with(sample) || (links && are_related(earlier, sample))
         };
         let continued = groups.extract_if(.., |group| group.iter().any(continues));
         let mut group = Vec::from_iter(continued.flatten().chain([index]));
@@ -203,13 +219,13 @@ fn variants(
     // `offset` says which number of its range each id begins with. `amount` is a further word, with its new value.
     let mut rename = |(set, is_narrow): (&[usize], bool),
                       offset: &dyn Fn(usize) -> u64,
-                      amount: Option<(&Word, u64)>| {
+                      amount: Option<(&Word, String)>| {
         let mut variant = Variant {
             samples: samples.to_vec(),
             has_ids: set.iter().all(|it| *it < likely),
             ..Variant::default()
         };
-        let mut edits = Vec::from_iter(amount.map(|(word, value)| (word, value.to_string())));
+        let mut edits = Vec::from_iter(amount);
         for &index in set {
             let id = &ids[index];
             let key = (index, is_narrow && id[0].is_short_number());
@@ -237,47 +253,105 @@ fn variants(
     // Each variant is tried once beside the others, and only one is kept.
     let mut all: Vec<_> =
         sets.iter().zip(0..).map(|(set, number)| rename(*set, &|_| number, None)).collect();
-    let (first, number) = (sets[0], sets.len() as u64);
-    let is_key =
-        |index: &&usize| ids[**index].iter().any(|word| word.at.1 == 1 && word.name == "key");
-    let Some(&entity) = first.0.iter().find(is_key).filter(|_| !is_linked(samples)) else {
-        return all;
-    };
-    // Beside a key that is called `id`, other ids are attributes, such as the customer of an order.
-    let is_event_id =
-        |index: usize| index != entity && (ids[entity][0].rank() > 0 || ids[index][0].rank() == 0);
-    let has_event_id = first.0.iter().any(|index| is_event_id(*index));
-    // Without an event id, only a value can show their order.
-    let amount =
-        ids[likely..].iter().find_map(|id| Some((&id[0], id[0].text.parse::<u32>().ok()?)));
-    let amount = amount.filter(|_| !has_event_id && needs_order);
-    // Returns the samples for one entity of a pass. Each step has other event ids.
-    let mut records = |owner: u64, step: u64, amount| {
-        let share = |index| if is_event_id(index) { owner + step } else { owner };
-        rename(first, &|index| number + share(index) * (PASSES / STORY), amount)
-    };
-    let parts = if samples.len() > 1 {
-        // One entity still ends with the last sample, because a later write would hide the loss of that.
-        let mut again = records(1, 1, None);
-        again.samples.truncate(1);
-        vec![records(0, 0, None), records(1, 0, None), again]
-    } else {
-        let amount = |step| amount.map(|(word, value)| (word, u64::from(value) + step));
-        (0..STORY).map(|step| records(0, step, amount(step))).collect()
-    };
-    let story = parts.into_iter().reduce(|mut story, next| {
-        story.samples.extend(next.samples);
-        story.words.extend(next.words);
-        story
-    });
-    let entity = Some(ids[entity][0].label().to_owned());
-    let further =
-        rename(first, &|index| number + u64::from(is_event_id(index)) * (PASSES / STORY / 2), None)
-            .samples
-            .pop()
-            .filter(|_| samples.len() == 1);
-    all.extend(story.map(|story| Variant { entity, further, ..story }));
+    let first = sets[0];
+    for (Story { kept, value, kind }, number) in
+        stories(samples, &ids, first.0, likely, needs_order).into_iter().zip(sets.len() as u64..)
+    {
+        // Returns the samples for one entity of a pass. Each step has other event ids, from its share of their ranges.
+        let mut records = |owner: u64, step: u64| {
+            let share = PASSES / STORY;
+            let of_step = if step < STORY { step * share } else { share / 2 };
+            let offset =
+                |index| number + owner * share + if kept.contains(&index) { 0 } else { of_step };
+            rename(first, &offset, value.map(|word| (word, word.at_step(step))))
+        };
+        let mut story = records(0, 0);
+        let rest = if samples.len() > 1 {
+            // One entity still ends with the last sample, because a later write would hide the loss of that.
+            let mut again = records(1, 1);
+            again.samples.truncate(1);
+            vec![records(1, 0), again]
+        } else {
+            story.further = records(0, STORY).samples.pop();
+            (1..STORY).map(|step| records(0, step)).collect()
+        };
+        let new = rest[0].words.iter().filter(|word| !story.words.contains(word)).cloned();
+        story.of_second = new.chain(value.map(|word| word.at_step(1))).collect();
+        for next in rest {
+            story.samples.extend(next.samples);
+            story.words.extend(next.words);
+        }
+        all.push(Variant { entity: Some(ids[kept[0]][0].label().to_owned()), kind, ..story });
+    }
     all
+}
+
+/// One way to give an entity several records.
+struct Story<'w> {
+    /// The indices of the ids that stay the same. The first names the entity.
+    kept: Vec<usize>,
+    /// A further word that tells the records apart.
+    value: Option<&'w Word>,
+    kind: StoryKind,
+}
+
+/// Returns the stories that are worth a probe. `varied` has the indices of the ids that change in each pass.
+fn stories<'w>(
+    samples: &[Sample],
+    ids: &'w [Vec<Word>],
+    varied: &[usize],
+    likely: usize,
+    needs_order: bool,
+) -> Vec<Story<'w>> {
+    let is_request = samples[0].topic.as_deref() == Some("");
+    let is_own_id = |index: &usize| ids[*index][0].rank() == 0;
+    let varied = || varied.iter().copied().filter(|_| !is_linked(samples));
+    // A request without an id in its path is about all that it refers to.
+    let referred = varied().filter(|index| is_request && *index < likely).min_by_key(is_own_id);
+    let key = varied().find(|index| is_key(&ids[*index])).or(referred);
+    let (values, mut all) = (|| ids[likely..].iter().map(|id| &id[0]), Vec::new());
+    if let Some(key) = key {
+        // Beside a key that is called `id`, other ids are attributes, such as the customer of an order.
+        let others = varied().filter(|index| *index != key);
+        let (attributes, events): (Vec<_>, Vec<_>) =
+            others.partition(|index| (is_request || is_own_id(&key)) && !is_own_id(index));
+        let kept = [vec![key], attributes].concat();
+        // Without an event id, only a value can show their order.
+        let value = values()
+            .find(|word| word.text.parse::<u32>().is_ok())
+            .filter(|_| events.is_empty() && needs_order && samples.len() == 1);
+        if samples.len() == 1 && events.iter().any(is_own_id) {
+            let values = values()
+                .filter(|word| {
+                    word.at.1 == 0 && !word.name.is_empty() && varied().all(|index| index < likely)
+                })
+                .take(MAX_STORIES);
+            all.extend([None].into_iter().chain(values.map(Some)).map(|value| Story {
+                kept: kept.clone(),
+                value,
+                kind: StoryKind::Events,
+            }));
+        } else {
+            all.push(Story { kept, value, kind: StoryKind::Plain });
+        }
+    }
+    let others = varied().filter(|index| Some(*index) != key && !is_own_id(index));
+    let others = others
+        .filter(|_| samples.len() == 1 && !is_request && varied().count() > 1)
+        .take(MAX_STORIES);
+    all.extend(others.map(|index| Story {
+        kept: vec![index],
+        value: None,
+        kind: StoryKind::Unordered,
+    }));
+    // Records with one key that is their own id are mere duplicates, so any other entity is better.
+    all.sort_by_key(|story| story.kind == StoryKind::Plain && is_own_id(&story.kept[0]));
+    all
+}
+
+/// True if an id is the key of a record, or in the path of a request.
+fn is_key(id: &[Word]) -> bool {
+    id.iter().any(|word| word.at.1 == 1 && ["key", ""].contains(&&*word.name))
 }
 
 /// Returns the occurrences of each word that might be varied, and how many of them, from the first, look like ids.
@@ -344,6 +418,15 @@ impl Word {
     /// Returns its name for people.
     fn label(&self) -> &str {
         if self.name.is_empty() { &self.text } else { &self.name }
+    }
+
+    /// Returns another value of its type for each record of a story, and itself for the first.
+    fn at_step(&self, step: u64) -> String {
+        match self.text.parse::<u32>() {
+            _ if step == 0 => self.text.clone(),
+            Ok(number) => (u64::from(number) + step).to_string(),
+            Err(_) => format!("{}{step}", self.text),
+        }
     }
 
     fn is_short_number(&self) -> bool {
@@ -540,8 +623,8 @@ mod tests {
     fn a_story_keeps_its_key_and_tells_its_records_apart() {
         let story = |value: &str, needs_order| {
             let sample = Sample { key: Some("ACC-10482".into()), ..Sample::of_value(value) };
-            let mut variants = chains(&[sample], "", needs_order, false).remove(0).variants;
-            let story = variants.pop().filter(|variant| variant.entity.is_some());
+            let variants = chains(&[sample], "", needs_order, false).remove(0).variants;
+            let story = variants.into_iter().find(|variant| variant.entity.is_some());
             Vec::from_iter(
                 story.into_iter().flat_map(|story| story.samples).map(|sample| sample.value),
             )
