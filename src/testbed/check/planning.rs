@@ -117,6 +117,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
             .collect();
         rounds.extend(alone);
     }
+    rounds.extend(interleaved(stage, &rounds));
     rounds.extend(further);
     rounds.extend(within_stories(stage, points));
     // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
@@ -145,6 +146,26 @@ fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
         })
     });
     rounds.collect()
+}
+
+/// Returns the first brief round of each fault once more, with entities that get records before it, during it and after it.
+fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
+    if !stage.has_stories() || stage.plan.has_event_time() {
+        return Vec::new();
+    }
+    let mut seen = SortedSet::from_iter([Fault::FirstKill, Fault::Handover]);
+    let brief =
+        rounds.iter().filter(|round| round.setting() == Setting::Regular && !round.is_long());
+    let faults =
+        brief.map(|round| &round.faults[0]).filter(|injection| seen.insert(injection.fault));
+    // A story of requests ends at a failure, so one gets past the fault first.
+    let count = if stage.plan.callers.is_empty() { 1 } else { 2 };
+    faults
+        .map(|fault| Round {
+            faults: vec![Injection { count, ..fault.clone() }],
+            load: Load::Interleaved,
+        })
+        .collect()
 }
 
 /// Returns an error for each write of a kind that one record makes several times. Each may have error handling of its own.

@@ -5,7 +5,9 @@
 
 use std::time::Duration;
 
-use retrial_plan::{Action, End, EventName, GIVES_UP_WITHIN, Plan, Span, SpanRange, Step, Trigger};
+use retrial_plan::{
+    Action, End, EventName, GIVES_UP_WITHIN, Irregularity, Plan, Span, SpanRange, Step, Trigger,
+};
 
 use crate::faults::{HANDED_OVER, Injection, step, when};
 use crate::space::{Dimension, Fault, Length, Load};
@@ -19,6 +21,8 @@ const HURRIED_TIMEOUT: Duration = Duration::from_secs(70);
 const STRAGGLERS: u64 = 2;
 /// The time by which a lagging topic is behind. The programs work on a burst of the others within it.
 const LAG: Span = Span::from_millis(5_000);
+/// The time between the records of an interleaved story. It outlasts the usual interval of auto-commit, and a restart.
+const STORY_GAP: Span = Span::from_millis(13_000);
 /// The most rounds of many minutes in a trial, so that several threads can share them.
 const MAX_LONG: usize = 3;
 /// The rounds of one job if each needs a trial of its own.
@@ -124,6 +128,7 @@ impl Round {
             Load::Trickle => vec![(stage.burst(), 500)],
             Load::Steady => vec![(MAX_LOAD, 300)],
             Load::Single => vec![(1, 0)],
+            Load::Interleaved => vec![(stage.burst() + STRAGGLERS, 0)],
             Load::Whole => vec![(RECORDS - 2 * stage.probe - stage.closing(), 0)],
         }
     }
@@ -179,6 +184,14 @@ impl Round {
         let round = round_id(number);
         let mut previous = stage.plan.run.paced.then(|| round.clone());
         let mut faults = Vec::new();
+        let middle = (self.load == Load::Interleaved).then(|| {
+            let wait = Span(STORY_GAP.0 - Duration::from_secs(1));
+            step(
+                Some(previous.insert(format!("middle-{number}"))),
+                Trigger::After { step: round.clone(), wait },
+                Action::Note,
+            )
+        });
         for (index, fault) in self.faults.iter().enumerate() {
             let id = fault_id(number, index);
             faults.extend(
@@ -206,6 +219,15 @@ impl Round {
         }
         let begins = when(EventName::Quiescent, after);
         let input = match faults.first().map(|it| &it.trigger) {
+            _ if middle.is_some() => {
+                for send in &mut sends {
+                    let Action::Send { every, with, .. } = send else { continue };
+                    *every =
+                        Some(SpanRange { min: STORY_GAP, max: STORY_GAP, ..SpanRange::default() });
+                    *with = Some(Irregularity::Interleaved);
+                }
+                together(&round, begins, sends).into_iter().chain(middle).collect()
+            }
             Some(Trigger::After { .. }) => {
                 let later = (1..).zip(sends).map(|(position, send)| {
                     let wait = self.delay(stage, position, &send);

@@ -128,6 +128,8 @@ pub(crate) enum Load {
     Steady,
     /// One record, whose value in a keyed store no other overwrites.
     Single,
+    /// The first records of several stories before the fault, their second ones as it hits, and the rest later.
+    Interleaved,
     /// All records of the serial run at once.
     Whole,
 }

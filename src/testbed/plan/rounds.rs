@@ -35,7 +35,7 @@ pub enum Irregularity {
     /// They come in addition, one in each partition in turn, and nothing is owed for them, because a step will delete them.
     Expiring,
     /// The first record of each key is sent at once, after `every` the second of each, and so on. So all keys are in the middle
-    /// of their records in between.
+    /// of their records in between. A caller does that with its stories.
     Interleaved,
 }
 

@@ -9,7 +9,7 @@ use retrial_history::{
     Change, Delivery, Deviation, Event, EventKind, MachineEvent, NO_RESPONSE, ProgramEvent,
     RecordId, Source, TrialEvent,
 };
-use retrial_plan::{EventName, Plan};
+use retrial_plan::{EventName, Irregularity, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::subject::{Derived, Role, Subject};
@@ -121,7 +121,10 @@ impl Attribution {
                 self.has_faults |= !step.is_some_and(|it| {
                     matches!(
                         it.action,
-                        retrial_plan::Action::Send { with: None, .. } | retrial_plan::Action::Note
+                        retrial_plan::Action::Send {
+                            with: None | Some(Irregularity::Interleaved),
+                            ..
+                        } | retrial_plan::Action::Note
                     )
                 });
             }

@@ -109,11 +109,12 @@ impl Steps<'_> {
                 .add(at.entry("value"), "`value` is that of a malformed record")
                 .help("add `with = \"malformed\"`");
         }
-        let senders: &[_] = if with.is_some() {
-            &[Subject::Producer]
-        } else {
-            &[Subject::Producer, Subject::Caller]
-        };
+        let senders: &[_] =
+            if with.is_some_and(|with| with != retrial_plan::Irregularity::Interleaved) {
+                &[Subject::Producer]
+            } else {
+                &[Subject::Producer, Subject::Caller]
+            };
         self.references.check(actor, at.value("node"), senders, found);
         within("records", i64::try_from(records).unwrap_or(i64::MAX), 1..=MAX_RECORDS, at, found);
         if self.plan.runs_program(actor) {

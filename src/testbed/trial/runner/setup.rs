@@ -52,7 +52,14 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         follows: follows.collect(),
         routine_steps: (0..plan.steps.len())
             .filter(|it| {
-                matches!(plan.steps[*it].action, Action::Note | Action::Send { with: None, .. })
+                matches!(
+                    plan.steps[*it].action,
+                    Action::Note
+                        | Action::Send {
+                            with: None | Some(retrial_plan::Irregularity::Interleaved),
+                            ..
+                        }
+                )
             })
             .collect(),
         printed_inputs: printed_inputs(plan),

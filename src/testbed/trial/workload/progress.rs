@@ -344,7 +344,7 @@ pub(crate) fn is_harmless(action: &Action) -> bool {
     use Action::{AlterConfig, CreateTopic, Describe, Note, Start};
     matches!(
         action,
-        Action::Send { with: None, .. }
+        Action::Send { with: None | Some(retrial_plan::Irregularity::Interleaved), .. }
             | Note
             | Describe
             | Start { .. }
