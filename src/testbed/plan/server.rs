@@ -1,5 +1,6 @@
 //! Real servers, such as databases, on machines of their own.
 
+use indexmap::IndexMap;
 use schemars::JsonSchema;
 use serde::de::{SeqAccess, value::SeqAccessDeserializer};
 use serde::{Deserialize, Serialize};
@@ -47,6 +48,11 @@ pub struct ServerPlan {
     /// all seeds.
     #[serde(skip_serializing_if = "is_default")]
     pub init: Paths,
+    /// For PostgreSQL and MySQL, the ids whose rows are copied after `init`, so that each record finds rows of its own:
+    /// copies."ORD-{pass+20000}" = "ORD-10482". A row gets 2,000 copies if a column has that id; for a number, only a column of a
+    /// key counts. Its other unique columns get new values. A table that rejects the copies stays as it is.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub copies: IndexMap<String, String>,
     /// For PostgreSQL and MySQL, the superuser as whom `init` runs. The default is "app". Programs may connect with any
     /// user name and password.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -127,6 +133,9 @@ pub struct SetupPlan {
 }
 
 impl ServerPlan {
+    /// The passes for which `copies` provides rows.
+    pub const COPIES: u64 = 2_000;
+
     /// Returns the port that clients connect to; 0 if an invalid plan has none.
     pub fn port(&self) -> u16 {
         self.port.or(self.kind.map(ServerKind::usual_port)).unwrap_or_default()

@@ -375,6 +375,12 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
     notes.extend(draft.input.within.map(|within| {
         format!("An output follows its record by about {within}, and each round waits for it")
     }));
+    notes.extend(
+        draft
+            .input
+            .copies(false)
+            .map(|(_, id)| format!("The rows of {id} are copied for each new id")),
+    );
     let error = draft.input.lasting_error();
     notes.extend(error.map(|it| format!("Even without faults it prints `{}`", shortened(it, 300))));
     notes.extend(unvaried(draft));

@@ -214,12 +214,15 @@ impl Builder<'_> {
             .chain(self.draft.services.iter().flat_map(|service| &service.command))
             .filter(|_| kind == ServerKind::Mongodb);
         let replica_set = uris.find_map(|uri| uri.split_once("replicaSet=")?.1.split('&').next());
+        let init = self.draft.init(peer);
+        let copies = self.draft.input.copies(matches!(self.purpose, Purpose::Probes(_)));
         let server = ServerPlan {
             kind: Some(kind),
             names: names(peer, kind.usual_port()),
             user: peer.handshake.user.clone().filter(is_plain),
             database: peer.handshake.database.clone().filter(is_plain),
-            init: Paths(self.draft.init(peer)),
+            copies: copies.filter(|_| !init.is_empty()).cloned().collect(),
+            init: Paths(init),
             env,
             config: replica_set.map(|name| ("replSet".into(), name.into())).into_iter().collect(),
             ..ServerPlan::default()

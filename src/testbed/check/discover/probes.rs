@@ -578,6 +578,13 @@ impl Input {
         !self.tried.is_empty() && !(0..self.chains.len()).any(works)
     }
 
+    /// Returns the copies of rows that the best variants need or, with `of_all`, that any does.
+    pub fn copies(&self, of_all: bool) -> impl Iterator<Item = &(String, String)> {
+        let all = self.chains.iter().filter(move |_| of_all).flat_map(|chain| &chain.variants);
+        let best = (0..self.chains.len()).filter_map(|chain| Some(self.best(chain)?.0));
+        all.chain(best).flat_map(|variant| &variant.copy)
+    }
+
     /// Returns the late record of the story, if event time can advance: the program has windows, and each task reads one partition.
     pub fn late(&self) -> Option<&Sample> {
         let Stream { has_windows, is_repartitioned, .. } = self.stream;

@@ -14,13 +14,13 @@
 use std::ops::Range;
 
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
-use retrial_plan::TextTemplate;
+use retrial_plan::{ServerPlan, TextTemplate};
 use retrial_types::SortedMap;
 
 use super::samples::Sample;
 
 /// More than the passes of any trial, so that the ranges of two ids never meet.
-const PASSES: u64 = 2_000;
+const PASSES: u64 = ServerPlan::COPIES;
 /// The copies of a sample in a story. Each has its share of an id's range, since a trial has that many times fewer passes.
 const STORY: u64 = 3;
 /// The most stories with different values, and the most with another entity than the key.
@@ -100,6 +100,8 @@ pub(super) struct Variant {
     /// The words of a story's second record that its first lacks.
     pub of_second: Vec<String>,
     pub kind: StoryKind,
+    /// The entry of [`ServerPlan::copies`] that it needs, if it renames an id of existing rows.
+    pub copy: Option<(String, String)>,
 }
 
 /// How the records of a story are related.
@@ -141,11 +143,19 @@ fn are_related(one: &Sample, other: &Sample) -> bool {
     }
 }
 
-/// Groups samples into chains. `seeds` is the text of the data that exists before the first record. With `needs_order`, the
+/// The texts of the data that exists before the first record.
+#[derive(Default)]
+pub(super) struct Seeds {
+    /// The scripts of SQL databases, whose rows can be copied.
+    pub rows: String,
+    pub other: String,
+}
+
+/// Groups samples into chains. With `needs_order`, the
 /// records of a story differ even if their only id is the key. With `links`, related samples are one chain.
 pub(super) fn chains(
     samples: &[Sample],
-    seeds: &str,
+    seeds: &Seeds,
     needs_order: bool,
     links: bool,
 ) -> Vec<Chain> {
@@ -166,8 +176,8 @@ pub(super) fn chains(
         .into_iter()
         .map(|group| {
             let samples = Vec::from_iter(group.into_iter().map(|index| samples[index].clone()));
-            let fixed = format!("{seeds}\n{}", decoded(&samples));
-            Chain { variants: variants(&samples, &fixed, needs_order, &mut ranges), samples }
+
+            Chain { variants: variants(&samples, seeds, needs_order, &mut ranges), samples }
         })
         .collect()
 }
@@ -187,7 +197,7 @@ fn decoded(samples: &[Sample]) -> String {
 
 fn variants(
     samples: &[Sample],
-    seeds: &str,
+    seeds: &Seeds,
     needs_order: bool,
     ranges: &mut Ranges,
 ) -> Vec<Variant> {
@@ -196,7 +206,13 @@ fn variants(
     let (ids, likely) = if is_template { Default::default() } else { ids(samples) };
     let such =
         |keep: &dyn Fn(usize) -> bool| (0..likely).filter(|it| keep(*it)).collect::<Vec<_>>();
-    let is_seeded = |it: usize| it > 0 && ids[it][0].is_in(seeds);
+    let fixed = format!("{}\n{}", seeds.other, decoded(samples));
+    // The rows of the entity are copied. Those that it refers to, such as products, are shared.
+    let mut own = such(&|index| is_key(&ids[index])).into_iter().chain(0..likely.min(1));
+    let copied =
+        own.find(|index| ids[*index][0].is_in(&seeds.rows) && !ids[*index][0].is_in(&fixed));
+    let seeds = &format!("{}\n{fixed}", seeds.rows);
+    let is_seeded = |it: usize| it > 0 && Some(it) != copied && ids[it][0].is_in(seeds);
     let mut sets = vec![
         such(&|it| !is_seeded(it)),
         such(&|it| it == 0 || ids[it].iter().any(|it| it.name == "key")),
@@ -231,6 +247,10 @@ fn variants(
             let key = (index, is_narrow && id[0].is_short_number());
             let (pattern, first) =
                 templates.entry(key).or_insert_with(|| ranges.pattern(&id[0].text, key.1));
+            if Some(index) == copied {
+                variant.copy =
+                    Some((pattern.replace('#', &format!("{{pass+{first}}}")), id[0].text.clone()));
+            }
             let first = *first + offset(index);
             edits.extend(
                 id.iter().map(|it| (it, pattern.replace('#', &format!("{{pass+{first}}}")))),
@@ -546,7 +566,12 @@ mod tests {
             key: Some((*key).into()),
             ..Sample::of_value(value)
         };
-        let all = chains(&samples.iter().map(sample).collect::<Vec<_>>(), seeds, false, false);
+        let all = chains(
+            &samples.iter().map(sample).collect::<Vec<_>>(),
+            &Seeds { rows: seeds.into(), ..Seeds::default() },
+            false,
+            false,
+        );
         all.iter()
             .flat_map(|it| &it.variants[0].samples)
             .map(|it| format!("{} {}", it.key.as_ref().unwrap(), it.value))
@@ -601,8 +626,8 @@ mod tests {
             value: value.into(),
             ..Sample::default()
         });
-        assert_eq!(chains(&samples, "", false, false).len(), 4);
-        let linked = chains(&samples, "", false, true);
+        assert_eq!(chains(&samples, &Seeds::default(), false, false).len(), 4);
+        let linked = chains(&samples, &Seeds::default(), false, true);
         assert_eq!(
             Vec::from_iter(linked.iter().map(Chain::origins)),
             ["users and products and orders", "news"]
@@ -623,7 +648,8 @@ mod tests {
     fn a_story_keeps_its_key_and_tells_its_records_apart() {
         let story = |value: &str, needs_order| {
             let sample = Sample { key: Some("ACC-10482".into()), ..Sample::of_value(value) };
-            let variants = chains(&[sample], "", needs_order, false).remove(0).variants;
+            let variants =
+                chains(&[sample], &Seeds::default(), needs_order, false).remove(0).variants;
             let story = variants.into_iter().find(|variant| variant.entity.is_some());
             Vec::from_iter(
                 story.into_iter().flat_map(|story| story.samples).map(|sample| sample.value),

@@ -59,7 +59,15 @@ pub(super) fn server(name: &str, plan: &Plan, at: Cursor<'_>, found: &mut Findin
 
 /// Reports the keys that do not apply to this kind of server.
 fn keys_of_kind(server: &ServerPlan, at: Cursor<'_>, found: &mut Findings) {
-    for key in ["init", "user", "database"] {
+    for template in server.copies.keys().filter(|template| !template.contains("{pass+")) {
+        found
+            .add(
+                at.inner("copies").entry(template),
+                format!("`{template}` is the same for every copy"),
+            )
+            .help("put {pass+1} into it, as in the records");
+    }
+    for key in ["init", "copies", "user", "database"] {
         if !server.kind.is_some_and(ServerKind::is_sql) && at.table.get(key).is_some() {
             found.add(
                 at.entry(key),
