@@ -87,7 +87,7 @@ def by_trial(text, heading):
 def compare(trial, ledger, verdicts):
     shape = trial.shape
     orders = ledger.accepted if shape.server else {order for order, _ in ledger.log("orders")}
-    records = RECORDS + shape.tombstones
+    records = RECORDS + shape.tombstones + shape.returning
     if len(ledger.sent if shape.producer else orders) != records:
         trial.errors.append(f"the trial ended with {len(orders)} of {records} orders in the ledger")
         return

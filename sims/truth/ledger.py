@@ -7,9 +7,11 @@ The programs write these lines to standard error, unbuffered:
     LEDGER fetched ID                            this record reached the member's client
     LEDGER storing METHOD KEY VALUE              the member's next such request carries this order or total
     LEDGER saved KEY TOTAL                       the application replaced the file with this total
+    LEDGER summed ID TOTAL TAG                   the total that it computed for this order is the sum of the orders in the tag
     LEDGER sent ID KEY                           a producer sent this order for the first time
     LEDGER acked ID                              its client reported success
     LEDGER log TOPIC PARTITION OFFSET ID KEY     the auditor, a read_committed consumer, read this record
+    LEDGER published ID TOTAL                    that record has this total
 
 A caller cannot know whether a request without a response did its work, so the ledger of an HTTP service is its access
 log. That of a web service's caller is the status of each response. Nothing else in a trace is read.
@@ -36,6 +38,8 @@ class Ledger:
         self.storing = {}
         self.writes = []
         self.saved = {}
+        self.summed = {}
+        self.published = []
         self.places = defaultdict(dict)
         for event in map(json.loads, trace):
             if event.get("event") == "printed" and event["line"].startswith("LEDGER "):
@@ -47,8 +51,8 @@ class Ledger:
 
     def serve(self, service, member, method, target):
         if method == "POST":
-            tag = re.search(r"ledger=x([0-9a-f]+)", target)
-            self.calls[service] += bytes.fromhex(tag[1]).decode().split(",") if tag else [None]
+            tag = re.search(r"ledger=(x[0-9a-f]+)", target)
+            self.calls[service] += untag(tag[1]) if tag else [None]
         elif method in ("PUT", "DELETE"):
             key = target.rpartition("/")[2]
             value = self.storing[member, method, key]
@@ -66,6 +70,10 @@ class Ledger:
                 self.storing[member, method, key] = value
             case "saved", (key, total):
                 self.saved[key] = total
+            case "summed", (order, total, tag):
+                self.summed[order, total] = untag(tag)
+            case "published", (order, total):
+                self.published.append((order, self.summed[order, total]))
             case "sent", (order, key):
                 self.sent[order] = key
             case "acked", (order,):
@@ -104,6 +112,8 @@ class Ledger:
                 case "total":
                     totals = self.saved if output.kind == "file" else {write.key: write.value for write in self.writes}
                     found = judge_numbers({key: count * AMOUNT for key, count in Counter(orders.values()).items()}, totals)
+                case "running":
+                    found = judge_running_totals(orders, self.done(group, output), self.published)
                 case "diverted":
                     continue
             for guarantee, violations in found.items():
@@ -136,6 +146,10 @@ class Ledger:
         }
 
 
+def untag(tag):
+    return bytes.fromhex(tag.removeprefix("x")).decode().split(",")
+
+
 def judge_entries(orders, owes, done, diverted, complete):
     """A diversion takes the place of the rest of the work, so an order that has it and is `complete` is there twice."""
     counts = Counter(done) | Counter(diverted + [order for order in done if order in complete])
@@ -151,6 +165,17 @@ def judge_entries(orders, owes, done, diverted, complete):
         DUPLICATED: [entry for entry in owed if counts[entry] > 1],
         REORDERED: [order for sequence in by_item.values() for order in overtaken(orders, sequence)],
     }
+
+
+def judge_running_totals(orders, done, published):
+    """Each order owes one total, in which it and each earlier order of its key count once."""
+    found = judge_entries(orders, lambda order: [order], done, diverted=[], complete=set())
+    for order, summands in published:
+        story = [other for other, key in orders.items() if key == orders[order]]
+        counts = Counter(summands)
+        found[LOST] += [f"the total of {order} lacks {other}" for other in story[:story.index(order) + 1] if not counts[other]]
+        found[DUPLICATED] += [f"the total of {order} repeats {other}" for other in story if counts[other] > 1]
+    return found
 
 
 def judge_store(orders, writes):

@@ -19,6 +19,8 @@ WIDE = '{"id": {id}, "customer": {i%5}, "quantity": {i%3}, "amount": 25}'
 ITEMS = ["lamp", "desk", "chair"]
 BASKETS = [json.dumps({"id": "order-{i}", "items": ITEMS[:n + 1]}) for n in range(3)]
 UUID = '{"id": "{uuid}", "customer": {i%5}, "amount": 25}'
+# The amounts of a customer differ, so that a lost order and a repeated one rarely cancel out.
+PRICED = '{"id": "{uuid}", "amount": 1{i%7}}'
 LONG = '{"text": "' + " ".join(f"word{n}" for n in range(800)) + '", "id": "{uuid}"}'
 
 
@@ -28,7 +30,7 @@ class Output:
 
     kind: str  # line, file, topic or call
     name: str = None  # of the topic or the service
-    rule: str = "each"  # each, diverted, latest, count or total; see README.md
+    rule: str = "each"  # each, diverted, latest, count, total or running; see README.md
     suffix: str = ""  # of its entries in the ledger, if its topic has another output too
 
 
@@ -37,6 +39,7 @@ INVOICED = Output("topic", "invoices")
 POSTED = Output("call", "payments")
 STORED = Output("call", "search", "latest")
 SAVED = Output("file", rule="total")
+BALANCES = Output("topic", "balances", "running")
 
 
 def unless_empty(order):
@@ -72,6 +75,7 @@ class Shape:
     server: list = None  # a web service in place of the consumer, with a caller in place of the producer
     keys: int = 5
     tombstones: int = 0  # this many keys are deleted after the last order
+    returning: int = 0  # this many of those then get another order
     producer: list = None  # a real program in place of the simulated producer
     unique: bool = False  # the scenario declares that the real producer sends no equal records on purpose
     members: int = 2
@@ -130,9 +134,14 @@ SHAPES = [
     # Only the last write of a key decides its final value, so more keys give a bug more chances.
     Shape("upsert", LOST, go("upsert"), [STORED], UUID, keys=20, services={"search": FLAKY}),
     Shape("tombstones", LOST, go("tombstones"), [STORED], WIDE, keys=20, tombstones=10, services={"search": FAILING}),
+    Shape("save-delete-save", LOST, go("save-delete-save"), [STORED], UUID, keys=20, tombstones=20, returning=15,
+          services={"search": FAILING}),
     Shape("totals-file", DUPLICATED, go("totals-file"), [SAVED], UUID, members=1),
     Shape("totals-put", LOST, go("totals-put"), [SAVED, Output("call", "search", "total")], UUID, members=1,
           services={"search": FAILING}),
+    Shape("running-total", LOST, go("running-total"), [BALANCES], UUID, members=1, waived="file *"),
+    Shape("write-behind", LOST, go("write-behind"), [BALANCES], PRICED, members=1, waived="file *"),
+    Shape("repeated-increment", DUPLICATED, go("repeated-increment"), [BALANCES], UUID, members=1, waived="file *"),
     Shape("anonymous-calls", LOST, go("anonymous-calls"), [Output("call", "payments", "count")], UUID,
           services={"payments": FLAKY}),
     Shape("file-lines", LOST, go("file-lines"), [Output("file")], WIDE),
@@ -180,6 +189,8 @@ def system(shape):
     if shape.tombstones:
         tables.append(("[producers.eraser]", {**records, "records": shape.tombstones, "tombstones": True,
                                               "start": {"when": "done", "of": "shop"}}))
+    if shape.returning:
+        tables.append(("[producers.kiosk]", {**shop, "records": shape.returning, "start": {"when": "done", "of": "eraser"}}))
     if shape.consumer:
         group = {"topics": shape.topics, "members": shape.members, "program": shape.consumer,
                  "env": {"MEMBER": "{member}"}, "app": {"restart-after": "1s"}}

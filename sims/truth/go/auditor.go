@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 )
 
@@ -11,6 +12,11 @@ func auditor() {
 		records := client.PollFetches(ctx).Records()
 		for _, record := range records {
 			ledger("log", record.Topic, record.Partition, record.Offset, recordID(record), string(record.Key))
+			if record.Topic == "balances" {
+				var fields struct{ Total int64 }
+				check(json.Unmarshal(record.Value, &fields))
+				ledger("published", recordID(record), fields.Total)
+			}
 		}
 		commit(client, records...)
 	}

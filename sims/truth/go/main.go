@@ -37,7 +37,10 @@ var services = map[string]func(){
 	"own-resend":         ownResend,
 	"protobuf":           protobuf,
 	"protobuf-shop":      protobufShop,
+	"repeated-increment": repeatedIncrement,
 	"retry-topic":        retryTopic,
+	"running-total":      runningTotal,
+	"save-delete-save":   saveDeleteSave,
 	"second-provider":    secondProvider,
 	"slow-handler":       slowHandler,
 	"tombstones":         tombstones,
@@ -51,6 +54,7 @@ var services = map[string]func(){
 	"upsert":             upsert,
 	"web-early-response": webEarlyResponse,
 	"web-second-call":    webSecondCall,
+	"write-behind":       writeBehind,
 }
 
 var (
