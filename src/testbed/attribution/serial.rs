@@ -56,6 +56,12 @@ impl Class {
         }
     }
 
+    /// True if it is a later part of the other's story.
+    pub fn follows(&self, other: &Class, plan: &Plan) -> bool {
+        matches!((self, other), (Class::Generated(own, number), Class::Generated(first, same))
+        if number == same && plan.predecessors(own).any(|name| **name == **first))
+    }
+
     /// Returns the name of its sample in a contract.
     pub fn sample(&self, plan: &Plan) -> String {
         match self.extra(plan) {

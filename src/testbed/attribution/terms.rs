@@ -161,7 +161,7 @@ impl Terms {
         terms.number_effects();
         terms.covered = terms.covered(run);
         terms.add_inputs(plan, run, &mut setup);
-        setup.untested = terms.untested(name, &setup, run);
+        setup.untested = terms.untested(plan, name, &setup, run);
         setup.problem = terms.problem(&setup, run);
         Terms { setup: Arc::new(setup), ..terms }
     }
@@ -257,7 +257,13 @@ impl Terms {
     }
 
     /// Returns what the contract leaves untested, and does not waive.
-    fn untested(&self, name: &str, setup: &ContractSetup, run: &SerialRun) -> Vec<Question> {
+    fn untested(
+        &self,
+        plan: &Plan,
+        name: &str,
+        setup: &ContractSetup,
+        run: &SerialRun,
+    ) -> Vec<Question> {
         let mut all: BTreeMap<String, String> =
             setup.contract.untested.clone().into_iter().collect();
         let has_work = |sample: &String| {
@@ -267,14 +273,19 @@ impl Terms {
                 || templates
                     .any(|template| template.sample.as_ref().is_none_or(|own| own == sample))
         };
-        // What a reply causes is owed by the record whose id it has.
+        // What a reply or a later part of a story causes is owed by the record whose id it has.
         let compared = run
             .ledger
             .writes
             .iter()
             .filter(|write| self.destinations.contains_key(&write.output.destination));
-        let replies =
-            compared.filter_map(|write| write.during).filter(|work| run.ledger.is_reply(*work));
+        let replies = compared.filter_map(|write| {
+            write.during.filter(|work| {
+                let follows = |named: Work| run.classes[*work].follows(&run.classes[named], plan);
+                run.ledger.is_reply(*work)
+                    || (plan.has_followers() && run.causes(write).into_iter().any(follows))
+            })
+        });
         let indirect = BTreeSet::from_iter(
             replies.chain(run.merged.iter().copied()).map(|work| &run.samples[work]),
         );
