@@ -37,8 +37,13 @@ impl Case {
 
     /// Runs `retrial`, which must exit with one of these codes, and returns what it printed. No argument has a space.
     pub fn retrial(&self, arguments: &str, codes: &[i32]) -> String {
+        self.run(&Vec::from_iter(arguments.split_whitespace()), codes)
+    }
+
+    /// Like [`Self::retrial`], with any arguments.
+    pub fn run(&self, arguments: &[&str], codes: &[i32]) -> String {
         let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
-            .args(arguments.split_whitespace())
+            .args(arguments)
             .current_dir(&self.directory)
             .env("PATH", &self.search_path)
             .output()
@@ -47,7 +52,8 @@ impl Case {
             String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert!(
             output.status.code().is_some_and(|code| codes.contains(&code)),
-            "`retrial {arguments}` in {} ended with {}:\n{printed}",
+            "`retrial {}` in {} ended with {}:\n{printed}",
+            arguments.join(" "),
             self.directory.display(),
             output.status
         );

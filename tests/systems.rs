@@ -3,9 +3,14 @@
 
 use std::fs;
 
-use crate::{discovery::assert_has, outputs::Case};
+use crate::{
+    discovery::{Project, assert_has},
+    outputs::Case,
+};
 
 const ORDER: &str = r#"{"topic": "orders", "key": "ORD-10482", "payload": {"id": "ORD-10482"}}"#;
+
+const REQUEST: &str = r#"POST http://localhost:8000/ {"id": "CLK-52077", "customer": "CUS-31906"}"#;
 
 fn with_samples(name: &'static str, samples: &[&str]) -> Case {
     let case = Case::new(name);
@@ -66,4 +71,100 @@ fn a_cache_is_stale_when_its_partition_returns() {
         &twins(&with_samples("cache", &[sample]), "handover"),
         &["✗ worker loses work", "redis count:*"],
     );
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn an_output_of_a_timer_is_judged_or_asked_about() {
+    let report = twins(&with_samples("reminder", &[ORDER]), "terminate");
+    assert_has(&report, &["by about 2m", "✗ worker loses work", "api/reminders: lost"]);
+    let report = with_samples("late-reminder", &[ORDER])
+        .check("--records samples.jsonl --only unavailable", &[1]);
+    assert_has(&report, &["within = "]);
+}
+
+/// Like [`twins`], for a web service.
+fn web_twins(name: &'static str, options: &str) -> String {
+    let case = Case::new(name);
+    let check = |bug: &str, code| {
+        let rest = format!(
+            "--pairs 0 --fail-fast --env CASE={name} --env BUG={bug} {options} -- ./service"
+        );
+        case.run(
+            &[vec!["check", "--request", REQUEST], rest.split(' ').collect()].concat(),
+            &[code],
+        )
+    };
+    check("no", 0);
+    check("yes", 1)
+}
+
+#[test]
+#[ignore = "needs Go and Redis"]
+fn requests_have_stories() {
+    assert_has(&web_twins("clicks", "--only leader-move --expect ordered"), &["(key-not-kept)"]);
+    assert_has(
+        &web_twins("visits", "--only kill"),
+        &["Each customer of --request gets 3", "loses work"],
+    );
+}
+
+#[test]
+#[ignore = "needs Go and Redis"]
+fn an_entity_need_not_be_the_key() {
+    let event = |id, status| {
+        format!(
+            r#"{{"topic": "orders", "key": "{id}", "payload": {{"id": "{id}", "customer": "CUS-31906", "status": "{status}"}}}}"#
+        )
+    };
+    let (first, second) = (event("EVT-10482", "begun"), event("EVT-10483", "done"));
+    assert_has(
+        &twins(&with_samples("spread", &[&first]), "rebalance"),
+        &["Each customer", "✗ worker loses work"],
+    );
+    assert_has(
+        &twins(&with_samples("status", &[&first, &second]), "lag"),
+        &["One story", "✗ worker loses work"],
+    );
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_stop_at_a_bad_record_excuses_no_work_that_was_committed() {
+    for (name, reason) in [("one-stops", "one of two groups"), ("crash-loop", "in a crash loop")] {
+        let report =
+            with_samples(name, &[ORDER]).check("--records samples.jsonl --only malformed", &[1]);
+        assert_has(
+            &Vec::from_iter(report.split_whitespace()).join(" "),
+            &["unknown whether", reason],
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs Python, PostgreSQL and MariaDB"]
+fn a_service_that_only_updates_gets_copies_of_its_rows() {
+    let schema = "create table orders (number int primary key, id varchar(9) unique, token varchar(20) unique);
+        create table items (order_id varchar(9) references orders (id), line int, is_paid boolean, primary key (order_id, line));
+        insert into orders values (1, 'ORD-10482', 'a');
+        insert into items values ('ORD-10482', 1, false), ('ORD-10482', 2, false);";
+    let project = Project::new(&[
+        ("main.py", include_str!("fixtures/programs/updates.py")),
+        ("schema.sql", schema),
+        ("samples.jsonl", ORDER),
+    ]);
+    for driver in ["--env=DRIVER=psycopg", "--env=DRIVER=mysql.connector"] {
+        let report = project.check(
+            0,
+            &[
+                driver,
+                "--migrations=schema.sql",
+                "--records=samples.jsonl",
+                "--only=error",
+                "--pairs=0",
+            ],
+        );
+        assert_has(&report, &["The rows of ORD-10482 are copied", "table items: "]);
+        assert!(!report.contains("needs a trial of its own"), "{report}");
+    }
 }

@@ -2,6 +2,7 @@
 //! `table/7 total=3` sets the entry 7, and `table/7` deletes it.
 
 mod properties;
+mod state;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -96,18 +97,25 @@ fn history(plan: &Plan, steps: &str) -> History {
             let medium = match name {
                 "log" => Medium::Printed,
                 "GET" => Medium::Query,
+                _ if name.starts_with("topic~") => Medium::Topic,
                 "cache" => Medium::Expiring,
                 "POST" | "spare" => Medium::Request,
                 _ => Medium::Store,
             };
-            let (destination, by, effects) = (name.into(), by.clone(), effects.collect());
+            let (destination, by, effects) =
+                (name.replace('~', " ").into(), by.clone(), effects.collect());
+            let record = RecordId {
+                producer: "billing".into(),
+                number: history.events.len() as u64,
+                attempt: 1,
+            };
             let output = Output {
                 destination,
                 medium,
                 by,
                 change,
                 content: content(rest),
-                record: None,
+                record: (medium == Medium::Topic).then_some(record),
                 effects,
             };
             history.append("store".into(), None, ProgramEvent::Output(output.into()).into());

@@ -175,3 +175,14 @@ fn bad_schemas_and_registries_are_reported_with_file_line_and_key() {
         assert_error(&format!("records = 2\n{keys}"), &files, expected);
     }
 }
+
+#[test]
+fn stories_and_copies_of_rows_are_checked() {
+    let server = "records = 1\n[servers.db]\nkind = 'postgres'\ncopies.ORD-2 = 'ORD-1'";
+    assert_error(server, &[], "9: `ORD-2` is the same for every copy");
+    let caller = "records = 1\n[servers.web]\nprogram = ['true']\nport = 80\n[callers.user]\ncall = 'POST http://web/'\nrequests = 4\n\
+                  samples = ['[{i}, 1]', '[{i}]']\nbody = '{sample.1}'";
+    assert_error(caller, &[], "14: unknown placeholder `{sample.1}`");
+    let plan = load(&caller.replace("sample.1", "sample.0"), &[]).unwrap();
+    assert_self_contained(&Plan { folder: ".".into(), ..plan });
+}

@@ -172,3 +172,18 @@ fn only_the_data_of_rocksdb_is_an_output() {
         assert!(!names::is_of_runtime(name.as_ref()), "{name}");
     }
 }
+
+#[test]
+fn only_the_files_of_a_store_are_a_cache_of_its_changelog() {
+    for (path, topic, expected) in [
+        ("state/shop2/0_1/rocksdb/counts/000009.sst", "shop2-counts-changelog", true),
+        ("state/shop2/0_1/counts/counts.60000/000009.sst", "shop2-counts-changelog", true),
+        ("state/shop2/0_1/.checkpoint", "shop2-counts-changelog", true),
+        ("state/shop2/0_1/rocksdb/unlogged/000009.sst", "shop2-counts-changelog", false),
+        ("data/own/db/000009.sst", "shop2-counts-changelog", false),
+        ("state/shop/default/orders/2/000004.log", "changelog__shop--orders--default", true),
+        ("state/shop/default/audit.log", "changelog__shop--orders--default", false),
+    ] {
+        assert_eq!(names::is_cache_of(path.as_ref(), topic), expected, "{path}");
+    }
+}

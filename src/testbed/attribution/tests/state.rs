@@ -1,0 +1,68 @@
+//! Programs with state. The records 0 and 2 have one key, and 1 and 3 another.
+
+use super::*;
+
+fn untested(program: Program) -> Vec<String> {
+    let terms = terms(&proposal(&plan(""), program).contract, program);
+    terms.setup.untested.iter().map(|question| question.answer.clone()).collect()
+}
+
+#[test]
+fn a_total_may_exceed_the_serial_run_only_by_redelivered_records() {
+    let total: Program =
+        |number, _| format!("POST id=order-{number} total={}", [25, 25, 65, 65][number as usize]);
+    for (rest, expected) in [
+        ("2; POST id=order-2 total=65", ""),
+        ("0; 2; POST id=order-2 total=90", "twice 2"),
+        ("2; 2; POST id=order-2 total=105", "twice 2"),
+        ("2; POST id=order-2 total=90", "lost 2"),
+        ("1; 2; POST id=order-2 total=90", "lost 2"),
+        ("0; 2; POST id=order-2 total=115", "lost 2"),
+        ("0; 2; POST id=order-2 total=40", "lost 2"),
+    ] {
+        assert_eq!(judge(total, &[0, 1, 3], rest), expected, "{rest}");
+    }
+}
+
+#[test]
+fn merged_updates_are_judged_by_the_last_of_each_key_and_window() {
+    // With a backlog, whose clock begins at 300, only the second record of each key is flushed.
+    let count: Program = |number, now| match (number % 2, 11 + number / 2) {
+        (_, 11) if now / 100 == 3 => String::new(),
+        (key, count) => format!(
+            "topic~billing-store-changelog/{key} key=key-{key} value={count};\
+             topic~counts key=key-{key} value.window=early value.count={count};\
+             topic~counts key=key-{key} value.window=late value.count={count}"
+        ),
+    };
+    assert_eq!(proposal(&plan(""), count).contract.merged["topic counts"], ["value.window"]);
+    for (early, expected) in [(12, ""), (11, "Shortfall"), (13, "Excess")] {
+        let last =
+            count(3, 0).replace("early value.count=12", &format!("early value.count={early}"));
+        assert_eq!(judge(count, &[0, 2], &format!("1; 3; {last}")), expected);
+    }
+}
+
+#[test]
+fn a_topic_is_no_state_store_by_its_name() {
+    let audit: Program =
+        |number, _| format!("topic~audit-changelog key=key-{} value=order-{number}", number % 2);
+    assert_eq!(judge(audit, &[1, 2, 3], "0"), "lost 0");
+}
+
+#[test]
+fn a_program_that_only_reports_failures_is_a_question() {
+    assert!(
+        untested(|number, _| format!("table/{number} id=order-{number} status=REJECTED"))[0]
+            .contains("sample that succeeds")
+    );
+    assert_eq!(untested(CHARGE), [""; 0]);
+}
+
+#[test]
+fn a_final_value_that_another_service_writes_first_is_a_question() {
+    let shared: Program = |number, _| {
+        format!("@other; table/{0} status=new; @1; table/{0} last=order-{number}", number % 2)
+    };
+    assert!(untested(shared)[0].contains("order of writers at table"));
+}
