@@ -157,11 +157,12 @@ impl Effects {
             .find(|name| words(name).any(|it| ["dlq", "dlt", "dead", "deadletter"].contains(&&*it)))
     }
 
-    /// Returns the destinations at which the second record of a story changes a number that is the same for the first records
+    /// Returns the destinations at which the sample with this index changes a number that is the same for the first records
     /// of two entities, as a running total does. A time or a serial key differs for those too.
-    fn totals(&self, single: &Effects) -> Vec<&Arc<str>> {
-        let totals = self.numbers.iter().filter(|&(key @ (_, destination, field), first)| {
-            let second = self.numbers.get(&(1, destination.clone(), field.clone()));
+    fn totals(&self, single: &Effects, step: usize) -> Vec<&Arc<str>> {
+        let totals = self.numbers.iter().filter(|&(key @ (own, destination, field), first)| {
+            let second =
+                self.numbers.get(&(step, destination.clone(), field.clone())).filter(|_| *own == 0);
             single.numbers.get(key) == Some(first) && second.is_some_and(|second| second != first)
         });
         totals.map(|((_, destination, _), _)| destination).collect()
@@ -169,7 +170,7 @@ impl Effects {
 
     /// True if the records of a story add to entries, and cause nothing else that depends on their order.
     fn only_accumulates(&self, single: &Effects) -> bool {
-        let totals = self.totals(single);
+        let totals = self.totals(single, 1);
         let is_updated =
             |name: &&Arc<str>| self.updates.iter().any(|update| update.destination == **name);
         !totals.is_empty()
@@ -440,7 +441,7 @@ impl Input {
                         1 if Some(*own) == first
                             && (self.needs_order
                                 || has_store
-                                || !story.totals(effects).is_empty()) =>
+                                || !story.totals(effects, 1).is_empty()) =>
                         {
                             true
                         }
@@ -451,6 +452,8 @@ impl Input {
                                     of_second.iter().any(|word| has_word(update, word))
                                 })
                         }
+                        // A cache is stale only for a third record, once its partition has left and returned.
+                        2 if !story.totals(effects, samples.len() - 1).is_empty() => true,
                         count => effects.undoes_first(count - 1),
                     }
             });
