@@ -109,10 +109,13 @@ pub fn propose(
             Err(obstacle) => {
                 let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
                 let own = Inconclusive { output: output.to_string(), is_disagreement };
-                let is_final = matches!(&obstacle, Obstacle::Other(why) if why == IS_NOT_GENERATED);
+                let is_final = matches!(obstacle, Obstacle::NotGenerated);
                 inconclusive.extend((hint.is_none() && !is_final).then_some(own));
                 match obstacle {
                     Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
+                    Obstacle::NotGenerated => {
+                        _ = contract.untested.insert(output.to_string(), IS_NOT_GENERATED.into())
+                    }
                     Obstacle::Disagreement(why) | Obstacle::Other(why) => {
                         _ = contract.untested.insert(output.to_string(), why)
                     }

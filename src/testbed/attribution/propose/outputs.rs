@@ -25,6 +25,8 @@ const DEPENDS_ON_ORDER: &str = "records with different keys overwrite one entry,
 pub(super) enum Obstacle {
     /// The runs disagree about whether an output of a record exists.
     Disagreement(String),
+    /// Its input comes from a real program, which no slower run changes.
+    NotGenerated,
     Other(String),
 }
 
@@ -92,7 +94,7 @@ impl Runs<'_> {
         proposed.causes = templates(self.name, &self.runs[0], examples);
         let is_irregular = |cause: &CausedOutput| cause.sample.is_none() || cause.times == Some(0);
         if !self.is_generated() && (by_final_value || proposed.causes.iter().any(is_irregular)) {
-            return Err(IS_NOT_GENERATED.into());
+            return Err(Obstacle::NotGenerated);
         }
         Ok(proposed)
     }
@@ -175,7 +177,7 @@ impl Runs<'_> {
         {
             return Ok(None);
         } else if !self.is_generated() {
-            return Err(IS_NOT_GENERATED.into());
+            return Err(Obstacle::NotGenerated);
         } else if one.len() != other.len() {
             return Err(HAS_NO_ID.into());
         }
