@@ -201,7 +201,7 @@ pub(crate) struct Ledger {
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
     /// See [`ContractPlan::merged`].
-    merged: IndexMap<String, Vec<String>>,
+    pub merged: IndexMap<String, Vec<String>>,
 }
 
 impl Ledger {

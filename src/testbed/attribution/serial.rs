@@ -311,12 +311,22 @@ impl SerialRun {
         let entries = if by_final_value { ledger.entries(name) } else { Vec::new() };
         for (index, writes) in entries.into_iter().enumerate() {
             let mut previous = Fields::new();
+            // Whether such an entry was ever set depends on the flushes, and so does the record in hand when it expires.
+            let is_removed = ledger.merged.contains_key(name)
+                && matches!(writes[writes.len() - 1].output.change, Change::Delete(_));
+            if is_removed && self.has_event_time {
+                continue;
+            }
             for same in writes.chunk_by(|one, other| one.during == other.during) {
                 let write = same[same.len() - 1];
-                let item = write.items(&ledger.ids, true, mask).pop().unwrap_or_else(|| Item {
-                    fields: [(DELETED.to_owned(), true.to_string())].into(),
-                    ..Item::default()
-                });
+                let item = write
+                    .items(&ledger.ids, true, mask)
+                    .pop()
+                    .filter(|_| !(is_removed && write.is_bare_removal()))
+                    .unwrap_or_else(|| Item {
+                        fields: [(DELETED.to_owned(), true.to_string())].into(),
+                        ..Item::default()
+                    });
                 let entry = Some((index, std::mem::replace(&mut previous, item.fields.clone())));
                 all.extend(write.during.map(|work| Observed { write, work, item, entry }));
             }

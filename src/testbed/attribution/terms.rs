@@ -22,6 +22,7 @@ use crate::{
     declared::Declared,
     ids::Work,
     items::{Fields, MASKED, is_masked},
+    ledger::DELETED,
     serial::{Class, Observed, SerialRun},
     template::{self, Known, contrast, differences, quoted},
 };
@@ -757,7 +758,15 @@ impl Destination {
                 let fields = item.map(|item| self.compared(&item.fields).unwrap_or(item.fields));
                 (write.during.map(|work| run.classes[work].clone()), fields)
             });
-            versions.collect()
+            let mut versions: Entry = versions.collect();
+            // A trial may have flushed a value before the removal.
+            if let Some((by, Some(last))) = versions.last()
+                && self.is_merged
+                && last.contains_key(DELETED)
+            {
+                versions.push((by.clone(), None));
+            }
+            versions
         });
         let (initial, entries): (Vec<_>, Vec<_>) = entries.partition(|versions| {
             versions[0].0.is_none() && versions.iter().all(|(_, value)| *value == versions[0].1)

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
 use retrial_history::Change;
+use retrial_plan::ContractPlan;
 
 use super::hints::is_changelog;
 use crate::{ledger::identity, serial::SerialRun};
 
-/// Returns [`ContractPlan::merged`](retrial_plan::ContractPlan::merged): the compacted changelogs of a program and, if it has
+/// Returns [`ContractPlan::merged`]: the compacted changelogs of a program and, if it has
 /// one, each topic that gets the same keys but another number of records at another pace.
 pub(super) fn merged<'r>(
     runs: &'r [SerialRun; 2],
@@ -37,6 +38,15 @@ pub(super) fn merged<'r>(
     }
     merged.sort_keys();
     merged
+}
+
+/// Adds the headers of a changelog to its mask. They have the offsets that the program had reached at a flush.
+pub(super) fn mask(contract: &ContractPlan, output: &str, mut mask: Vec<String>) -> Vec<String> {
+    let headers = "headers.*".to_owned();
+    if contract.merged.contains_key(output) && is_changelog(output) && !mask.contains(&headers) {
+        mask.push(headers);
+    }
+    mask
 }
 
 /// Returns the fields that divide the records of a topic into the most entries that all runs have; `None` if none is merged.

@@ -104,7 +104,8 @@ pub fn propose(
             .map(|(_, fields)| fields.clone())
             .unwrap_or_default();
         let proposer = Runs { runs, name: output, hint, is_printed, backlog: &|| &backlog };
-        let mut found = match proposer.propose(given_mask.clone()) {
+        let mask = merged::mask(&contract, output, given_mask.clone());
+        let mut found = match proposer.propose(mask) {
             Ok(found) => found,
             Err(obstacle) => {
                 let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));

@@ -16,7 +16,8 @@ mod tree;
 
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
-use retrial_history::{Change, Field, Medium, NodeName};
+use retrial_env::Lock;
+use retrial_history::{Change, EventId, Field, Medium, NodeName};
 use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
 use retrial_plan::{STATE_FILES, is_changelog};
 use retrial_types::SortedMap;
@@ -24,17 +25,24 @@ use retrial_types::SortedMap;
 use self::{entries::EntryChange, tree::Tree};
 use crate::local::{Local, Outbox, Store};
 use crate::names::generalise;
-use crate::sink::{Factory, Line, Process, Sink};
+use crate::sink::{Factory, Line, Process, SentRecord, Sink};
 
 const REMEDY: &str = "Let the program write text, or waive this output";
 
 /// Says whether a file is another sink's.
 type IsClaimed = fn(&dyn Files, &Path) -> bool;
 
-struct FileSink(SortedMap<NodeName, Arc<Local<OfMachine>>>);
+/// The changelogs to which programs have sent records.
+type Changelogs = Arc<Lock<BTreeSet<String>>>;
+
+struct FileSink {
+    machines: SortedMap<NodeName, Arc<Local<OfMachine>>>,
+    changelogs: Changelogs,
+}
 
 struct OfMachine {
     tree: Tree,
+    changelogs: Changelogs,
     is_claimed: IsClaimed,
     /// The drafts that a stop has left behind. Nothing reads them, so a record in one is not safe.
     leftovers: BTreeSet<Arc<Path>>,
@@ -43,25 +51,35 @@ struct OfMachine {
 /// Returns the sink for all files but the claimed ones.
 pub(crate) fn except(is_claimed: IsClaimed) -> Factory {
     Box::new(move |context| {
+        let changelogs = Changelogs::default();
         let machines = context.observed_machines().map(|node| {
             let local = Local::new(
                 context,
                 &node,
-                OfMachine { tree: Tree::default(), is_claimed, leftovers: BTreeSet::new() },
+                OfMachine {
+                    tree: Tree::default(),
+                    changelogs: Arc::clone(&changelogs),
+                    is_claimed,
+                    leftovers: BTreeSet::new(),
+                },
             );
             (node, local)
         });
-        Ok(Arc::new(FileSink(machines.collect())))
+        Ok(Arc::new(FileSink { machines: machines.collect(), changelogs }))
     })
 }
 
 impl Sink for FileSink {
+    fn on_record(&self, _: &Process, record: &SentRecord<'_>, _: EventId) {
+        self.changelogs.lock().extend(is_changelog(record.topic).then(|| record.topic.to_owned()));
+    }
+
     fn file_observer(&self, machine: &str) -> Option<Arc<dyn FileObserver>> {
-        Some(Arc::clone(self.0.get(machine)?) as _)
+        Some(Arc::clone(self.machines.get(machine)?) as _)
     }
 
     fn on_end(&self, of: &Process, _: &[Line]) {
-        if let Some(machine) = self.0.get(&of.machine) {
+        if let Some(machine) = self.machines.get(&of.machine) {
             // A draft that a running program has not published is its work.
             machine.with(|store, outbox| {
                 store.tree.on_end();
@@ -95,13 +113,8 @@ impl OfMachine {
                 continue;
             }
             let medium = if self.leftovers.contains(&path) { Medium::Draft } else { Medium::File };
-            let is_cache = outbox.context.machines.recorder.with(|history| {
-                history
-                    .setup
-                    .topics
-                    .keys()
-                    .any(|topic| is_changelog(topic) && names::is_cache_of(&path, topic))
-            });
+            let is_cache =
+                self.changelogs.lock().iter().any(|topic| names::is_cache_of(&path, topic));
             let destination =
                 if is_cache { STATE_FILES.to_owned() } else { format!("file {general}") };
             outbox.push(&destination, medium, change, decoder.finish());
