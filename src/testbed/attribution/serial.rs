@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use retrial_history::{Change, Field, History, Medium, Output, ProgramEvent, Source};
@@ -95,6 +96,10 @@ pub struct SerialRun {
     pub(crate) merged: BTreeSet<Work>,
     /// See [`Plan::has_event_time`].
     has_event_time: bool,
+    /// When each input was first received, in nanoseconds.
+    received: Vec<u64>,
+    /// How long its outputs are awaited.
+    awaited: Duration,
     /// The virtual times of the first input, of the last, and of the end, in nanoseconds.
     pub(crate) times: [u64; 3],
 }
@@ -183,6 +188,8 @@ impl SerialRun {
             overwriting,
             merged: BTreeSet::new(),
             has_event_time: plan.has_event_time(),
+            received: ledger.inputs.iter().map(|input| history.event(input.event).at).collect(),
+            awaited: plan.output_delay() + ContractPlan::TAIL,
             classes,
             reads: groups.flat_map(|group| group.topics.clone()).collect(),
             times: [inputs.first(), inputs.last(), end].map(|at| at.copied().unwrap_or(0)),
@@ -261,6 +268,12 @@ impl SerialRun {
     pub(crate) fn causes(&self, write: &Write) -> BTreeSet<Work> {
         let named = self.ledger.named_in(&write.output.content);
         if named.is_empty() { write.during.into_iter().collect() } else { named }
+    }
+
+    /// Returns how long an output has come after its input, if the last inputs of the run lack that time.
+    pub(crate) fn overdue(&self, output: &Observed<'_>) -> Option<Duration> {
+        Some(Duration::from_nanos(output.write.at.saturating_sub(self.received[output.work])))
+            .filter(|delay| *delay > self.awaited)
     }
 
     /// Returns why the writes to a destination cannot be compared, if one of them cannot be read.

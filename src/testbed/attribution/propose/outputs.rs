@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::{Change, Field};
-use retrial_plan::CausedOutput;
+use retrial_plan::{CausedOutput, ContractPlan};
 
 use super::{
     hints::{LOG, LOOKUP},
@@ -139,6 +139,14 @@ impl Runs<'_> {
         for (class, [one, other]) in self.by_class(all, true) {
             if let Class::Generated(source, number) = class {
                 if one.len() != other.len() {
+                    let late = self.runs.iter().zip(all).flat_map(|(run, outputs)| {
+                        outputs.iter().filter_map(|output| run.overdue(output))
+                    });
+                    if let Some(within) = late.max().and_then(ContractPlan::within_for) {
+                        return Err(Obstacle::Other(format!(
+                            "it comes later than serial runs wait. Add `within = \"{within}\"` to the contract"
+                        )));
+                    }
                     return Err(Obstacle::Disagreement(format!(
                         "input {number} of {source} has {} outputs at {} in one serial run, and {} in the other",
                         one.len(),

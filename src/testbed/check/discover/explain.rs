@@ -410,6 +410,10 @@ pub(super) fn gaps(draft: &Draft<'_>) -> Vec<String> {
         (input.stream.has_windows && input.late().is_none())
             .then(|| "a window that closes (all records have one timestamp)".into()),
     );
+    gaps.extend(
+        (!input.chains.is_empty() && input.within.is_none())
+            .then(|| "timers of more than five minutes (`within` in the contract)".into()),
+    );
     let is_single = |chain| {
         input.best(chain).is_some_and(|(variant, _)| {
             variant.samples.len() == 1 && variant.has_ids && !variant.fields.is_empty()
