@@ -31,6 +31,9 @@ pub(super) const SECOND: u64 = 1_000_000_000;
 /// The index of a chain, and that of its variant or `None` for the original.
 type Id = (usize, Option<usize>);
 
+/// By the index of the sample, the destination and the field.
+type Values = SortedMap<(usize, Arc<str>, Arc<str>), Arc<str>>;
+
 /// One record or request.
 pub(super) struct Probe {
     id: Id,
@@ -50,8 +53,10 @@ pub(super) struct Effects {
     pub named: SortedSet<Arc<str>>,
     /// The words without digits at each destination, such as `CONFIRMED`.
     words: SortedSet<(Arc<str>, String)>,
-    /// The last value of each field with a digit, by the index of the sample, the destination and the field.
-    numbers: SortedMap<(usize, Arc<str>, Arc<str>), Arc<str>>,
+    /// The last value of each field with a digit.
+    numbers: Values,
+    /// The same for the other fields.
+    texts: Values,
     /// Whether it has only removed entries, by the index of the sample and the destination.
     removes: SortedMap<(usize, Arc<str>), bool>,
     /// The entries that it has written, by destination and key.
@@ -129,6 +134,15 @@ fn has_word(output: &Output, word: &str) -> bool {
     })
 }
 
+/// Returns the destinations of the values that two variants have for their first sample, and that the story changes at a later one.
+fn changed([story, single]: [&Values; 2], step: usize) -> Vec<&Arc<str>> {
+    let changed = story.iter().filter(|&(key @ (own, destination, field), first)| {
+        let later = story.get(&(step, destination.clone(), field.clone()));
+        *own == 0 && single.get(key) == Some(first) && later.is_some_and(|later| later != first)
+    });
+    changed.map(|((_, destination, _), _)| destination).collect()
+}
+
 impl Effects {
     /// Notes an output that follows the sample with this index.
     fn add_step(&mut self, step: usize, output: &Output, is_work: bool) {
@@ -143,8 +157,13 @@ impl Effects {
             self.created.extend((step == 0).then_some(entry));
         }
         let fields = output.content.fields.iter().filter(|field| is_work && !field.is_incidental);
-        for field in fields.filter(|field| field.value.contains(char::is_numeric)) {
-            self.numbers.insert(
+        for field in fields {
+            let values = if field.value.contains(char::is_numeric) {
+                &mut self.numbers
+            } else {
+                &mut self.texts
+            };
+            values.insert(
                 (step, output.destination.clone(), field.name.clone()),
                 field.value.clone(),
             );
@@ -159,21 +178,23 @@ impl Effects {
 
     /// Returns the destinations at which the sample with this index changes a number that is the same for the first records
     /// of two entities, as a running total does. A time or a serial key differs for those too.
-    fn totals(&self, single: &Effects, step: usize) -> Vec<&Arc<str>> {
-        let totals = self.numbers.iter().filter(|&(key @ (own, destination, field), first)| {
-            let second =
-                self.numbers.get(&(step, destination.clone(), field.clone())).filter(|_| *own == 0);
-            single.numbers.get(key) == Some(first) && second.is_some_and(|second| second != first)
-        });
-        totals.map(|((_, destination, _), _)| destination).collect()
+    fn totals<'e>(&'e self, single: &'e Effects, step: usize) -> Vec<&'e Arc<str>> {
+        changed([&self.numbers, &single.numbers], step)
     }
 
     /// True if the records of a story add to entries, and cause nothing else that depends on their order.
-    fn only_accumulates(&self, single: &Effects) -> bool {
+    fn only_accumulates(
+        &self,
+        Variant { of_first, of_second, .. }: &Variant,
+        single: &Effects,
+    ) -> bool {
         let totals = self.totals(single, 1);
         let is_updated =
             |name: &&Arc<str>| self.updates.iter().any(|update| update.destination == **name);
-        !totals.is_empty()
+        let is_list = |update| {
+            [of_first, of_second].iter().all(|ids| ids.iter().any(|id| has_word(update, id)))
+        };
+        (!totals.is_empty() || self.updates.iter().any(is_list))
             && totals.iter().all(is_updated)
             && self
                 .work
@@ -427,8 +448,8 @@ impl Input {
             .variants
             .iter()
             .position(|variant| variant.entity.is_some() && variant.kind != StoryKind::Unordered);
-        let story =
-            stories.into_iter().find(|(own, Variant { samples, kind, of_second, .. }, story)| {
+        let story = stories.into_iter().find(
+            |(own, told @ Variant { samples, kind, of_second, .. }, story)| {
                 // A store is flushed too late to show what each record has caused.
                 let has_store = self.stream.has_store;
                 index == 0
@@ -436,12 +457,14 @@ impl Input {
                     && (story.error.is_none() || effects.error.is_some())
                     && match variant.samples.len() {
                         _ if *kind == StoryKind::Unordered => {
-                            !self.needs_order && !has_store && story.only_accumulates(effects)
+                            !self.needs_order && !has_store && story.only_accumulates(told, effects)
                         }
                         1 if Some(*own) == first
                             && (self.needs_order
                                 || has_store
-                                || !story.totals(effects, 1).is_empty()) =>
+                                || !story.totals(effects, 1).is_empty()
+                                || (*kind == StoryKind::Events
+                                    && !changed([&story.texts, &effects.texts], 1).is_empty())) =>
                         {
                             true
                         }
@@ -456,7 +479,8 @@ impl Input {
                         2 if !story.totals(effects, samples.len() - 1).is_empty() => true,
                         count => effects.undoes_first(count - 1),
                     }
-            });
+            },
+        );
         Some(story.map_or((variant, effects), |(_, variant, effects)| (variant, effects)))
     }
 

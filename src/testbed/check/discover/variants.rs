@@ -99,6 +99,8 @@ pub(super) struct Variant {
     pub further: Option<Sample>,
     /// The words of a story's second record that its first lacks.
     pub of_second: Vec<String>,
+    /// The ids of its first record that its second lacks.
+    pub of_first: Vec<String>,
     pub kind: StoryKind,
     /// The entry of [`ServerPlan::copies`] that it needs, if it renames an id of existing rows.
     pub copy: Option<(String, String)>,
@@ -297,6 +299,8 @@ fn variants(
         };
         let new = rest[0].words.iter().filter(|word| !story.words.contains(word)).cloned();
         story.of_second = new.chain(value.map(|word| word.at_step(1))).collect();
+        story.of_first =
+            story.words.iter().filter(|word| !rest[0].words.contains(word)).cloned().collect();
         for next in rest {
             story.samples.extend(next.samples);
             story.words.extend(next.words);
