@@ -11,7 +11,7 @@ use kafka_protocol::protocol::StrBytes;
 use rand_chacha::ChaCha8Rng;
 use retrial_client::{ClientError, ProducerRecord};
 use retrial_config::ProducerConfig;
-use retrial_env::{Address, Env, Instant, WallTime};
+use retrial_env::{Address, Env, Instant, Lock, WallTime};
 use retrial_history::{ProgramEvent, RecordId, TransactionResult};
 use retrial_machines::{Exit, Program, sample};
 use retrial_payloads::{Generated, Generator};
@@ -43,6 +43,8 @@ pub(super) struct ProducerApp {
     pub next: AtomicU64,
     /// The number of records that it has made beyond those of its plan.
     pub extras: AtomicU64,
+    /// The timestamp of the latest record of each story that steps have sent, by its pass and key.
+    pub story_times: Lock<BTreeMap<(u64, Bytes), Timestamp>>,
     /// True if it sends only what steps ask for.
     pub is_paced: bool,
     pub machines: retrial_machines::Machines,

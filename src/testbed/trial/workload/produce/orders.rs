@@ -12,6 +12,8 @@ use retrial_plan::{
     Irregularity::{self, *},
 };
 
+use retrial_types::Timestamp;
+
 use super::{Run, header};
 
 /// The size of a large record. The lowest default limit is librdkafka's `message.max.bytes` of 1,000,000.
@@ -20,6 +22,8 @@ const LARGE_BYTES: usize = 900_000;
 const MALFORMED_VALUE: &str = "malformed";
 /// How many records are searched for the next one with a hot key.
 const MAX_KEYS: usize = 1_000;
+/// The time between two records of a serial run.
+const STORY_STEP_MILLIS: i64 = 1_000;
 
 impl Run {
     /// Sends all that steps have asked for so far.
@@ -110,6 +114,8 @@ impl Run {
             // The sticky partitioner would send a few records to only one partition.
             record.partition.get_or_insert((number % u64::from(order.partitions)) as i32);
         }
+        record.timestamp =
+            record.timestamp.or_else(|| self.time_in_story(number, record.key.clone()?));
         match with {
             Some(Duplicate) => {
                 self.send_record(number, 1, record.clone()).await?;
@@ -124,6 +130,21 @@ impl Run {
             Some(Backlog | HotKey | Expiring | Interleaved) | None => {}
         }
         self.send_record(number, 1, record).await
+    }
+
+    /// Returns the timestamp of a record that continues a story. It leaves out the wait between rounds, which the serial run
+    /// does not have, and for which a program could rightly time the entity out.
+    fn time_in_story(&self, number: u64, key: Bytes) -> Option<Timestamp> {
+        let samples = Some(self.app.plan.samples.len() as u64)
+            .filter(|samples| *samples > 1 && self.app.is_paced)?;
+        let (now, mut times) =
+            (Timestamp(self.env.clock.wall_time().0), self.app.story_times.lock());
+        let story = times.entry((number / samples, key));
+        Some(
+            *story
+                .and_modify(|last| *last = now.min(Timestamp(last.0 + STORY_STEP_MILLIS)))
+                .or_insert(now),
+        )
     }
 
     async fn send_unowed(
