@@ -129,8 +129,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
 }
 
 /// Returns rounds that inject a fault in the middle of a story: an error for each kind of write, which a later record may
-/// overtake, and SIGKILL after a commit. A burst brings a whole story in one poll, so the records come one by one. Of two
-/// consecutive ones, at most one is the last of its story.
+/// overtake, and SIGKILL after a commit. A burst brings a whole story in one poll, so the records come one by one.
 fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
     if !stage.has_stories() {
         return Vec::new();
@@ -140,7 +139,7 @@ fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
     let mut kills = injections(stage, Fault::Kill, points);
     kills.retain(|kill| kill.point.fits(Aim::Commit));
     let rounds = errors.into_iter().chain(kills).flat_map(|fault| {
-        [1, 2].map(|count| Round {
+        (1..stage.pass.clamp(3, 4)).map(move |count| Round {
             faults: vec![Injection { count, ..fault.clone() }],
             load: Load::Trickle,
         })

@@ -163,9 +163,15 @@ impl Round {
 
     /// Returns the number of records of each source.
     pub fn records(&self, stage: &Stage) -> u64 {
+        let records = self.before_fresh(stage) + stage.probe;
+        if self.load == Load::Whole { records } else { records.next_multiple_of(stage.pass) }
+    }
+
+    /// Returns those of them that precede its fresh input.
+    fn before_fresh(&self, stage: &Stage) -> u64 {
         let late = self.late_input(stage).into_iter().map(|it| it.2);
         let late = late.chain((self.fault() == Some(Fault::Handover)).then_some((HANDED_OVER, 0)));
-        self.input(stage).into_iter().chain(late).map(|it| it.0).sum::<u64>() + stage.probe
+        self.input(stage).into_iter().chain(late).map(|it| it.0).sum()
     }
 
     /// Returns when a send begins, in a round whose fault waits for no action. Positions count from 1.
@@ -209,6 +215,7 @@ impl Round {
             faults
                 .extend(sends(stage, input).into_iter().map(|it| step(None, trigger.clone(), it)));
         }
+        let fresh = sends(stage, (self.records(stage) - self.before_fresh(stage), 100));
         let mut sends: Vec<_> =
             self.input(stage).into_iter().flat_map(|it| sends(stage, it)).collect();
         // Irregular records take the place of the burst, so that all producers stay at the same record.
@@ -240,7 +247,7 @@ impl Round {
         [
             input,
             faults,
-            probe(stage, &format!("fresh-{number}"), when(EventName::CaughtUp, Some(&round))),
+            together(&format!("fresh-{number}"), when(EventName::CaughtUp, Some(&round)), fresh),
         ]
         .concat()
     }

@@ -46,6 +46,8 @@ pub(crate) struct Stage {
     pub malformed: Option<String>,
     /// The number of consecutive records that reach every partition.
     pub probe: u64,
+    /// The records of each source in one pass over its stories; 1 without any. Each round begins with a pass.
+    pub pass: u64,
     /// The partitions that they may miss, because few keys or none belong there.
     pub unreached: Vec<String>,
     /// The longest session timeout and poll interval that the programs have asked for.
@@ -67,13 +69,15 @@ impl Stage {
         claims.extend(for_each_output(&claims, plan, |of| setup.judged_outputs(of)));
         relax_hops(&mut claims, plan, &options.outputs);
         let (probe, unreached) = probe(plan);
+        let pass = pass(plan);
         let (plan, malformed) = (base_plan(plan, &claims), options.malformed.clone());
         Stage {
             plan,
             claims,
             setup,
             malformed,
-            probe,
+            probe: probe.next_multiple_of(pass),
+            pass,
             unreached,
             session: Duration::ZERO,
             poll_interval: Duration::ZERO,
@@ -171,15 +175,7 @@ impl Stage {
 
     /// True if its rounds send stories: consecutive samples with the same key, or of a caller.
     pub fn has_stories(&self) -> bool {
-        let mut producers =
-            self.plan.producers.iter().filter(|(_, producer)| producer.key.is_some());
-        self.plan.run.paced
-            && (self.plan.callers.values().any(|caller| caller.story_length() > 1)
-                || producers.any(|(name, producer)| {
-                    let pass =
-                        keys_and_partitions(&self.plan, name, producer.samples.len() as u64, 1);
-                    pass.unwrap_or_default().windows(2).any(|pair| pair[0].0 == pair[1].0)
-                }))
+        self.pass > 1
     }
 
     /// Returns the producers that lag with this topic, unless a contract rules that out: all of them if a story goes on in
@@ -374,6 +370,19 @@ pub(crate) fn paced(plan: &Plan, serial: Serial) -> Result<Plan, &'static str> {
         plan.callers.keys().filter(|name| plan.has_contract(name)).cloned().collect();
     callers.iter().for_each(|name| plan.callers[name].requests = records);
     Ok(plan)
+}
+
+/// Returns [`Stage::pass`].
+fn pass(plan: &Plan) -> u64 {
+    let keyed =
+        plan.producers.iter().filter(|(_, producer)| plan.run.paced && producer.key.is_some());
+    let producers = keyed.filter_map(|(name, producer)| {
+        let pass = keys_and_partitions(plan, name, producer.samples.len() as u64, 1)?;
+        pass.windows(2).any(|pair| pair[0].0 == pair[1].0).then_some(pass.len() as u64)
+    });
+    let callers =
+        plan.callers.values().filter(|_| plan.run.paced).map(|caller| caller.story_length());
+    producers.chain(callers).fold(1, u64::max)
 }
 
 /// Returns [`Stage::probe`] and [`Stage::unreached`].
