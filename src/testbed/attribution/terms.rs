@@ -639,7 +639,11 @@ impl Destination {
                 self.templates[index].times == Some(0) || self.templates[index].sample.is_none()
             };
             let owed = matching.iter().find(|(index, _)| left.contains(index));
-            let best = owed.or_else(|| matching.iter().find(|(index, _)| is_optional(*index)));
+            // Those without a sample come first, wherever the contract lists them.
+            let optional = matching.iter().filter(|(index, _)| is_optional(*index));
+            let best = owed.or_else(|| {
+                optional.min_by_key(|(index, _)| self.templates[*index].sample.is_some())
+            });
             if let Some(at) = owed.and_then(|(index, _)| left.iter().position(|own| own == index)) {
                 left.remove(at);
             }
