@@ -21,7 +21,7 @@ jobs:
   all:
     name: Linters, both tiers of tests, documentation
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 90 }}
     steps:
       - uses: actions/checkout@v5
       - uses: dtolnay/rust-toolchain@stable
