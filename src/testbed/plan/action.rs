@@ -560,6 +560,14 @@ pub enum Target<'a> {
 }
 
 impl Action {
+    /// True if it only marks a moment, or sends planned input.
+    pub fn is_routine(&self) -> bool {
+        matches!(
+            self,
+            Action::Note | Action::Send { with: None | Some(Irregularity::Interleaved), .. }
+        )
+    }
+
     /// Returns the `deploy` of a simulated member with these settings.
     pub fn deploy(node: NodeRef, config: ConfigMap) -> Action {
         Action::Deploy { node, config, program: None, env: Environment::new() }

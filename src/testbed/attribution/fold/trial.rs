@@ -9,7 +9,7 @@ use retrial_history::{
     Change, Delivery, Deviation, Event, EventKind, MachineEvent, NO_RESPONSE, ProgramEvent,
     RecordId, Source, TrialEvent,
 };
-use retrial_plan::{EventName, Irregularity, Plan};
+use retrial_plan::{EventName, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::subject::{Derived, Role, Subject};
@@ -118,15 +118,7 @@ impl Attribution {
             }
             EventKind::Trial(TrialEvent::Step { step, .. }) => {
                 let step = self.subjects.first().and_then(|it| it.plan.steps.get(*step));
-                self.has_faults |= !step.is_some_and(|it| {
-                    matches!(
-                        it.action,
-                        retrial_plan::Action::Send {
-                            with: None | Some(Irregularity::Interleaved),
-                            ..
-                        } | retrial_plan::Action::Note
-                    )
-                });
+                self.has_faults |= !step.is_some_and(|step| step.action.is_routine());
             }
             other => self.has_faults |= other.is_error(NO_RESPONSE),
         }

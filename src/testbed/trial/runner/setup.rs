@@ -51,16 +51,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         contracts: IndexMap::new(),
         follows: follows.collect(),
         routine_steps: (0..plan.steps.len())
-            .filter(|it| {
-                matches!(
-                    plan.steps[*it].action,
-                    Action::Note
-                        | Action::Send {
-                            with: None | Some(retrial_plan::Irregularity::Interleaved),
-                            ..
-                        }
-                )
-            })
+            .filter(|index| plan.steps[*index].action.is_routine())
             .collect(),
         printed_inputs: printed_inputs(plan),
         servers: plan.servers.keys().map(|name| name.as_str().into()).collect(),

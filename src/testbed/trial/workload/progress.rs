@@ -341,14 +341,7 @@ impl Watcher for Progress {
 
 /// True if the action neither stops nor disturbs anything.
 pub(crate) fn is_harmless(action: &Action) -> bool {
-    use Action::{AlterConfig, CreateTopic, Describe, Note, Start};
-    matches!(
-        action,
-        Action::Send { with: None | Some(retrial_plan::Irregularity::Interleaved), .. }
-            | Note
-            | Describe
-            | Start { .. }
-            | CreateTopic { .. }
-            | AlterConfig { .. }
-    )
+    use Action::{AlterConfig, CreateTopic, Describe, Start};
+    action.is_routine()
+        || matches!(action, Describe | Start { .. } | CreateTopic { .. } | AlterConfig { .. })
 }
