@@ -11,7 +11,7 @@ use crate::attempt::{Attempt, Tried};
 use crate::faults::Injection;
 use crate::options::Options;
 use crate::points::{Point, select};
-use crate::rounds::{Round, Setting};
+use crate::rounds::{Round, Setting, WITHOUT_FAULTS, sizes};
 use crate::space::{Aim, Fault, Length, Load};
 use crate::stage::Stage;
 
@@ -171,7 +171,8 @@ fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
 fn further_errors(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     const MAX_WRITES: u64 = 6;
     // A point is counted in a burst without faults.
-    let records = Round { faults: Vec::new(), load: Load::Burst }.records(stage);
+    let records = sizes(stage, &WITHOUT_FAULTS.map(|load| Round { faults: Vec::new(), load }))
+        [WITHOUT_FAULTS.len()];
     let samples = stage.plan.producers.values().map(|it| it.samples.len() as u64).fold(1, u64::max);
     let errors =
         rounds.iter().map(|round| &round.faults[0]).filter(|Injection { fault, point, .. }| {

@@ -15,7 +15,7 @@ use crate::error::CheckError;
 use crate::options::Options;
 use crate::outputs::silent_peers;
 use crate::points::Point;
-use crate::rounds::{Round, plan_of};
+use crate::rounds::{Round, WITHOUT_FAULTS, plan_of};
 use crate::space::Load;
 use crate::stage::{Serial, Stage};
 use crate::topology::Flows;
@@ -54,7 +54,7 @@ impl Reference {
         stage.iter().try_for_each(Stage::require_no_breach)?;
         let in_rounds = stage.and_then(|stage| {
             doing("running without faults", 2);
-            let mut reference = Self::run(stage, &[Load::Trickle, Load::Burst], options)
+            let mut reference = Self::run(stage, &WITHOUT_FAULTS, options)
                 .or(Err("a trial in rounds cannot be judged"))?;
             if reference.tried.iter().any(|it| it.is_unsettled) {
                 failures.extend(reference.tried.extract_if(.., |it| it.has_begun && it.fails()));

@@ -28,6 +28,9 @@ const MAX_LONG: usize = 3;
 /// The rounds of one job if each needs a trial of its own.
 const UNPACKED: usize = 8;
 
+/// The rounds of the trial without faults.
+pub(crate) const WITHOUT_FAULTS: [Load; 2] = [Load::Trickle, Load::Burst];
+
 /// Some input, and the faults that are injected into its work: none, one or two.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Round {
@@ -161,13 +164,7 @@ impl Round {
             && !matches!(self.fault(), Some(Fault::Backlog | Fault::HotKey))
     }
 
-    /// Returns the number of records of each source.
-    pub fn records(&self, stage: &Stage) -> u64 {
-        let records = self.before_fresh(stage) + stage.probe;
-        if self.load == Load::Whole { records } else { records.next_multiple_of(stage.pass) }
-    }
-
-    /// Returns those of them that precede its fresh input.
+    /// Returns the records of each source that precede its fresh input.
     fn before_fresh(&self, stage: &Stage) -> u64 {
         let late = self.late_input(stage).into_iter().map(|it| it.2);
         let late = late.chain((self.fault() == Some(Fault::Handover)).then_some((HANDED_OVER, 0)));
@@ -186,7 +183,7 @@ impl Round {
         }
     }
 
-    fn steps(&self, stage: &Stage, number: usize, after: Option<&str>) -> Vec<Step> {
+    fn steps(&self, stage: &Stage, number: usize, records: u64, after: Option<&str>) -> Vec<Step> {
         let round = round_id(number);
         let mut previous = stage.plan.run.paced.then(|| round.clone());
         let mut faults = Vec::new();
@@ -215,7 +212,7 @@ impl Round {
             faults
                 .extend(sends(stage, input).into_iter().map(|it| step(None, trigger.clone(), it)));
         }
-        let fresh = sends(stage, (self.records(stage) - self.before_fresh(stage), 100));
+        let fresh = sends(stage, (records - self.before_fresh(stage), 100));
         let mut sends: Vec<_> =
             self.input(stage).into_iter().flat_map(|it| sends(stage, it)).collect();
         // Irregular records take the place of the burst, so that all producers stay at the same record.
@@ -274,8 +271,27 @@ fn sends(stage: &Stage, (records, interval): (u64, u64)) -> Vec<Action> {
         .collect()
 }
 
-fn probe(stage: &Stage, id: &str, trigger: Trigger) -> Vec<Step> {
-    together(id, trigger, sends(stage, (stage.probe, 100)))
+/// Returns the records of each source in a trial: in its warm-up, in each round, and after the last.
+///
+/// A round ends no later if it begins earlier, so any part of a pack fits into a trial too.
+pub(crate) fn sizes(stage: &Stage, rounds: &[Round]) -> Vec<u64> {
+    // Other rounds send further records, or change the partitions.
+    let is_regular = rounds.iter().all(|round| round.setting() == Setting::Regular);
+    let mut sent = 0;
+    let mut with_probe = |before: u64, unit: u64| {
+        let probe = stage.probes.get((sent + before) as usize).filter(|_| is_regular);
+        let size = (before + probe.unwrap_or(&stage.probe)).next_multiple_of(unit);
+        sent += size;
+        size
+    };
+    let is_cold = rounds.iter().any(|round| round.fault() == Some(Fault::FirstKill));
+    let mut sizes = vec![if is_cold { 0 } else { with_probe(0, stage.pass) }];
+    for round in rounds {
+        let unit = if round.load == Load::Whole { 1 } else { stage.pass };
+        sizes.push(with_probe(round.before_fresh(stage), unit));
+    }
+    sizes.push(if stage.closing() > 0 { with_probe(0, stage.pass) } else { 0 });
+    sizes
 }
 
 fn together(id: &str, trigger: Trigger, actions: Vec<Action>) -> Vec<Step> {
@@ -291,20 +307,19 @@ fn together(id: &str, trigger: Trigger, actions: Vec<Action>) -> Vec<Step> {
 pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan {
     let mut plan = stage.plan.clone();
     let has = |fault| rounds.iter().any(|it| it.fault() == Some(fault));
-    let mut last = None;
-    if plan.run.paced && !has(Fault::FirstKill) {
-        plan.steps.extend(probe(
-            stage,
-            last.insert("warm-up".to_owned()),
-            when(EventName::Quiescent, None),
-        ));
+    let (sizes, mut last) = (sizes(stage, rounds), None);
+    let probe = |id: &str, after: Option<&str>, records| {
+        together(id, when(EventName::Quiescent, after), sends(stage, (records, 100)))
+    };
+    if plan.run.paced && sizes[0] > 0 {
+        plan.steps.extend(probe(last.insert("warm-up".to_owned()), None, sizes[0]));
     }
     for (number, round) in (1..).zip(rounds) {
-        plan.steps.extend(round.steps(stage, number, last.as_deref()));
+        plan.steps.extend(round.steps(stage, number, sizes[number], last.as_deref()));
         last = plan.run.paced.then(|| format!("fresh-{number}"));
     }
     if stage.closing() > 0 {
-        plan.steps.extend(probe(stage, "closing", when(EventName::Quiescent, last.as_deref())));
+        plan.steps.extend(probe("closing", last.as_deref(), sizes[rounds.len() + 1]));
         last = Some("closing".to_owned());
     }
     if plan.run.end == End::Quiescent {
@@ -367,8 +382,7 @@ pub(crate) fn packs(stage: &Stage, rounds: Vec<Round>, is_first: bool) -> Vec<Ve
                     Some(Fault::FirstKill | Fault::Reject | Fault::Transactions)
                 )
                 && all().filter(|it| it.is_long()).count() <= MAX_LONG
-                && stage.probe + stage.closing() + all().map(|it| it.records(stage)).sum::<u64>()
-                    <= most
+                && sizes(stage, &Vec::from_iter(all().cloned())).iter().sum::<u64>() <= most
         };
         match packs.iter_mut().enumerate().find(has_room) {
             Some((_, pack)) => pack.push(round),

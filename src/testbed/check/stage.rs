@@ -46,6 +46,8 @@ pub(crate) struct Stage {
     pub malformed: Option<String>,
     /// The number of consecutive records that reach every partition.
     pub probe: u64,
+    /// The same for the records from each number on, if the input is scarce. Most numbers need far fewer than the worst.
+    pub probes: Vec<u64>,
     /// The records of each source in one pass over its stories; 1 without any. Each round begins with a pass.
     pub pass: u64,
     /// The partitions that they may miss, because few keys or none belong there.
@@ -69,6 +71,7 @@ impl Stage {
         claims.extend(for_each_output(&claims, plan, |of| setup.judged_outputs(of)));
         relax_hops(&mut claims, plan, &options.outputs);
         let (probe, unreached) = probe(plan);
+        let probes = probes(plan, probe);
         let pass = pass(plan);
         let (plan, malformed) = (base_plan(plan, &claims), options.malformed.clone());
         Stage {
@@ -77,6 +80,7 @@ impl Stage {
             setup,
             malformed,
             probe: probe.next_multiple_of(pass),
+            probes,
             pass,
             unreached,
             session: Duration::ZERO,
@@ -385,25 +389,50 @@ fn pass(plan: &Plan) -> u64 {
     producers.chain(callers).fold(1, u64::max)
 }
 
+fn least_probe(plan: &Plan) -> u64 {
+    if plan.callers.is_empty() { 2 } else { 5 }
+}
+
+/// Returns each paced producer's topic, its number of partitions, and the partition of each record.
+fn placements(plan: &Plan) -> impl Iterator<Item = (&String, i32, Vec<i32>)> {
+    let paced =
+        plan.producers.iter().filter(|(_, producer)| plan.run.paced && !producer.is_program());
+    paced.map(|(name, producer)| {
+        let count = plan.topics.get(&producer.topic).map_or(1, |topic| topic.partitions as i32);
+        let records = keys_and_partitions(plan, name, capacity(plan), count).unwrap_or_default();
+        (&producer.topic, count, records.into_iter().map(|(_, partition)| partition).collect())
+    })
+}
+
+/// Returns [`Stage::probes`], of which none exceeds `most`.
+fn probes(plan: &Plan, most: u64) -> Vec<u64> {
+    if capacity(plan) > RECORDS {
+        return Vec::new();
+    }
+    let mut sizes = vec![least_probe(plan); RECORDS as usize];
+    for (_, _, records) in placements(plan) {
+        for partition in SortedSet::from_iter(&records) {
+            for (first, size) in sizes.iter_mut().enumerate() {
+                let next = records.iter().skip(first).position(|own| own == partition);
+                *size = next.map_or(most, |next| next as u64 + 1).clamp(*size, most);
+            }
+        }
+    }
+    sizes
+}
+
 /// Returns [`Stage::probe`] and [`Stage::unreached`].
 fn probe(plan: &Plan) -> (u64, Vec<String>) {
-    let (mut size, mut unreached) = (if plan.callers.is_empty() { 2 } else { 5 }, Vec::new());
-    for (name, producer) in
-        plan.producers.iter().filter(|(_, it)| plan.run.paced && !it.is_program())
-    {
-        let count = plan.topics.get(&producer.topic).map_or(1, |it| it.partitions as i32);
-        let records = keys_and_partitions(plan, name, capacity(plan), count).unwrap_or_default();
-        let reached =
-            |records: &[(_, i32)]| records.iter().map(|it| it.1).collect::<SortedSet<_>>();
+    let (mut size, mut unreached) = (least_probe(plan), Vec::new());
+    for (topic, count, records) in placements(plan) {
+        let reached = |records: &[i32]| records.iter().copied().collect::<SortedSet<_>>();
         let all = reached(&records);
         while size < MAX_LOAD && records.windows(size as usize).any(|it| reached(it) != all) {
             size += 1;
         }
         let is_reached =
             |it: &i32| records.windows(size as usize).all(|window| reached(window).contains(it));
-        unreached.extend(
-            (0..count).filter(|it| !is_reached(it)).map(|it| format!("{}-{it}", producer.topic)),
-        );
+        unreached.extend((0..count).filter(|it| !is_reached(it)).map(|it| format!("{topic}-{it}")));
     }
     (size, unreached)
 }

@@ -486,6 +486,10 @@ groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.
         let rounds = singles(&stage, &points);
         untried.retain(|fault| rounds.iter().all(|round| round.fault() != Some(*fault)));
         for pack in packs(&stage, rounds, true) {
+            for first in 0..pack.len() {
+                let records: u64 = crate::rounds::sizes(&stage, &pack[first..]).iter().sum();
+                assert!(records <= crate::stage::capacity(&stage.plan));
+            }
             let plan = plan_of(&stage, &pack, false);
             assert_eq!(*load(&to_toml(&plan)), plan);
         }
