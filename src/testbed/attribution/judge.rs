@@ -149,7 +149,7 @@ impl Judge<'_> {
                 continue;
             }
             if let Some((work, effect)) = destination.and_then(|destination| {
-                repeated(self.plan, &self.ledger.inputs, destination, &item)
+                repeated(&self.ledger.inputs, |work| self.class(work), destination, &item)
             }) {
                 reading.differing.truncate(differing);
                 reading.effects.extend([(work, effect); 2]);

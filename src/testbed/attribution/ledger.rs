@@ -99,6 +99,11 @@ impl Given {
         self.content.fields.iter().filter(|field| field.name.starts_with(Field::KEY))
     }
 
+    /// True if one of its fields is this number.
+    pub fn has_number(&self, number: f64) -> bool {
+        self.content.fields.iter().any(|field| field.value.parse() == Ok(number))
+    }
+
     /// Returns the topic of a record.
     pub fn topic(&self) -> Option<&Arc<str>> {
         Some(&self.receipts.first()?.delivery.partition.topic.0)

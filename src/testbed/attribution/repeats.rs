@@ -3,9 +3,7 @@
 //! At-least-once delivery permits that, so it is a duplicate and no loss. The total must differ from the serial run by exactly
 //! the shares of records of its key, each at most as often as it was redelivered. Any other value counts for nothing.
 
-use std::collections::BTreeSet;
-
-use retrial_plan::Plan;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     ids::Work,
@@ -13,7 +11,7 @@ use crate::{
     ledger::Given,
     serial::Class,
     template::{SERIAL, differences, has_placeholder, increment, number},
-    terms::Destination,
+    terms::{Destination, Owed},
 };
 
 /// The most sums of shares that are tried for one number.
@@ -21,48 +19,34 @@ const MAX_SUMS: usize = 10_000;
 
 /// Returns the input and the effect that an item is, apart from repeated shares. One that is still missing comes first.
 pub(crate) fn repeated(
-    plan: &Plan,
     inputs: &[Given],
+    class: impl Fn(Work) -> Class,
     destination: &Destination,
     item: &Item,
 ) -> Option<(Work, usize)> {
     let candidates = match item.named[..] {
-        _ if destination.owed.is_empty() => return None,
+        _ if destination.owed.is_empty() || inputs.iter().all(|input| input.receipts.len() < 2) => {
+            return None;
+        }
         [] => 0..inputs.len(),
         [(work, _)] => work..work + 1,
         _ => return None,
     };
-    let owed = |work: Work| {
-        destination.owed.get(&Class::of(&inputs[work], plan)).map_or(&[][..], Vec::as_slice)
-    };
+    let owed = |work: Work| destination.owed.get(&class(work)).map_or(&[][..], Vec::as_slice);
     let is_repeated = |&(work, index): &(Work, usize)| {
         let own = &owed(work)[index];
         let Some(expected) = &own.fields else { return false };
-        let differing = differences(&item.fields, expected);
-        let excesses: Option<Vec<_>> = differing
-            .iter()
+        let excesses: Option<Vec<_>> = differences(&item.fields, expected)
+            .into_iter()
             .map(|name| {
-                Some((*name, increment(number(expected, name)?, number(&item.fields, name)?)))
+                Some((name, increment(number(expected, name)?, number(&item.fields, name)?)))
             })
             .collect();
         let is_sum = |&(name, excess): &(&String, i64)| {
-            let mut patterns =
-                destination.templates.iter().filter_map(|cause| cause.content.get(name));
-            let is_total =
-                destination.templates[own.template].content.get(name).is_some_and(|pattern| {
-                    pattern == SERIAL
-                        || (!has_placeholder(pattern) && patterns.any(|other| other != pattern))
-                });
-            let story =
-                (0..inputs.len()).filter(|other| inputs[*other].key().eq(inputs[work].key()));
-            let totals = story.filter_map(|other| {
-                let total = number(owed(other).get(index)?.fields.as_ref()?, name)?;
-                Some((total, inputs[other].receipts.len().saturating_sub(1)))
-            });
-            let shares = totals.scan(0.0, |before, (total, redeliveries)| {
-                Some(vec![increment(std::mem::replace(before, total), total); redeliveries])
-            });
-            is_total && excess != 0 && sums(shares.flatten()).contains(&excess)
+            let total = |other: Work| number(owed(other).get(index)?.fields.as_ref()?, name);
+            excess != 0
+                && varies(destination, own, name)
+                && sums(repeated_shares(inputs, work, total).into_iter()).contains(&excess)
         };
         excesses.is_some_and(|all| !all.is_empty() && all.iter().all(is_sum))
     };
@@ -71,6 +55,42 @@ pub(crate) fn repeated(
     let effects =
         all.filter(is_repeated).map(|(work, index)| (work, destination.first_effect + index));
     effects.min_by_key(|&(work, effect)| inputs[work].count(effect))
+}
+
+/// True if the contract gives a field of an output different values.
+fn varies(destination: &Destination, owed: &Owed, name: &str) -> bool {
+    let mut patterns = destination.templates.iter().filter_map(|cause| cause.content.get(name));
+    destination.templates[owed.template].content.get(name).is_some_and(|pattern| {
+        pattern == SERIAL || (!has_placeholder(pattern) && patterns.any(|other| other != pattern))
+    })
+}
+
+/// Returns the share of each redelivery of a record with the key of this one. `total` gives the number after a record in the
+/// serial run. One that each record merely copies is no total.
+fn repeated_shares(inputs: &[Given], work: Work, total: impl Fn(Work) -> Option<f64>) -> Vec<i64> {
+    let is_copied = |&(work, total): &(Work, f64)| inputs[work].has_number(total);
+    let key = |work: Work| Vec::from_iter(inputs[work].key().map(|field| &field.value));
+    let mut stories: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for other in 0..inputs.len() {
+        stories.entry(key(other)).or_default().extend(total(other).map(|total| (other, total)));
+    }
+    if stories.values().flatten().all(is_copied) {
+        return Vec::new();
+    }
+    let steps = |story: &Vec<(Work, f64)>| {
+        Vec::from_iter(story.windows(2).map(|pair| increment(pair[0].1, pair[1].1)))
+    };
+    let (story, known) =
+        (&stories[&key(work)], BTreeSet::from_iter(stories.values().flat_map(steps)));
+    // No output has the opening balance, so the first share must be in the record, or equal that of later ones.
+    let first = story.first().and_then(|first| match increment(0.0, first.1) {
+        whole if is_copied(first) || known.contains(&whole) => Some(whole),
+        _ => known.first().copied().filter(|_| known.len() == 1),
+    });
+    let shares = story.iter().zip([first.unwrap_or(0)].into_iter().chain(steps(story)));
+    shares
+        .flat_map(|((work, _), share)| vec![share; inputs[*work].receipts.len().saturating_sub(1)])
+        .collect()
 }
 
 /// Returns the sums of all subsets of some shares.

@@ -355,13 +355,7 @@ impl Totals<'_> {
         let mut versions = entry.iter().filter_map(|(by, value)| {
             Some((self.judge.work(by.as_ref()?)?, number(value.as_ref()?, name)?))
         });
-        versions.all(|(work, value)| {
-            self.judge.ledger.inputs[work]
-                .content
-                .fields
-                .iter()
-                .any(|field| field.value.parse() == Ok(value))
-        })
+        versions.all(|(work, value)| self.judge.ledger.inputs[work].has_number(value))
     }
 
     /// True if a field has gone further than in the serial run: a list has more elements, or a number has passed its final value.

@@ -10,13 +10,13 @@ fn untested(program: Program) -> Vec<String> {
 #[test]
 fn a_total_may_exceed_the_serial_run_only_by_redelivered_records() {
     let total: Program =
-        |number, _| format!("POST id=order-{number} total={}", [25, 25, 65, 65][number as usize]);
+        |number, _| format!("POST id=order-{number} total={}", [25, 40, 65, 65][number as usize]);
     for (rest, expected) in [
         ("2; POST id=order-2 total=65", ""),
         ("0; 2; POST id=order-2 total=90", "twice 2"),
         ("2; 2; POST id=order-2 total=105", "twice 2"),
         ("2; POST id=order-2 total=90", "lost 2"),
-        ("1; 2; POST id=order-2 total=90", "lost 2"),
+        ("1; 2; POST id=order-2 total=105", "lost 2"),
         ("0; 2; POST id=order-2 total=115", "lost 2"),
         ("0; 2; POST id=order-2 total=40", "lost 2"),
     ] {
@@ -65,4 +65,11 @@ fn a_final_value_that_another_service_writes_first_is_a_question() {
         format!("@other; table/{0} status=new; @1; table/{0} last=order-{number}", number % 2)
     };
     assert!(untested(shared)[0].contains("order of writers at table"));
+}
+
+#[test]
+fn an_opening_balance_is_no_share_of_the_first_record() {
+    let stock: Program = |number, _| format!("POST id=order-{number} stock={}", 99 - number / 2);
+    assert_eq!(judge(stock, &[0, 1, 3], "0; 2; POST id=order-2 stock=97"), "twice 2");
+    assert_eq!(judge(stock, &[0, 1, 3], "0; 2; POST id=order-2 stock=197"), "lost 2");
 }
