@@ -10,7 +10,7 @@ use retrial_history::{Change, Field, History, Medium, Output, ProgramEvent, Sour
 use retrial_plan::{ContractPlan, Plan};
 
 use crate::{
-    ids::{Ids, Work, is_unmistakable, words},
+    ids::{Ids, Work, has_digit, is_unmistakable, words},
     items::{Fields, Item},
     ledger::{DELETED, Given, Ledger, Origin, Write, entry_key},
 };
@@ -79,6 +79,24 @@ impl Class {
 
 /// The most records of a key whose state is compared only after the last of them.
 const MAX_STORY: usize = 8;
+
+/// Returns the records of a story whose work shows in a merged update: all if they differ only in words with digits, and
+/// otherwise those with a word in it that another lacks. The program may have ignored the rest.
+fn contributors(inputs: &[Given], story: &BTreeSet<Work>, update: &Output) -> Vec<Work> {
+    let own = |work: &Work| inputs[*work].slots().values();
+    let kind = |work: &Work| {
+        (inputs[*work].topic(), Vec::from_iter(own(work).filter(|word| !has_digit(word))))
+    };
+    let written =
+        BTreeSet::from_iter(update.content.fields.iter().flat_map(|field| words(&field.value)));
+    let shows = |work: &&Work| {
+        let mut others = story.iter().filter(|other| kind(other) != kind(work));
+        others.all(|other| {
+            own(work).any(|word| written.contains(&**word) && own(other).all(|known| known != word))
+        })
+    };
+    story.iter().filter(shows).copied().collect()
+}
 
 /// The inputs and writes of a group or a caller in a trial without faults.
 pub struct SerialRun {
@@ -240,7 +258,7 @@ impl SerialRun {
             // A record of any key may close a window.
             let is_expiry = self.has_event_time && matches!(write.output.change, Change::Delete(_));
             write.during = story.last().copied().max(write.during.filter(|_| is_expiry));
-            self.merged.extend(story);
+            self.merged.extend(contributors(&self.ledger.inputs, story, &write.output));
         }
     }
 

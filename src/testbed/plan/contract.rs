@@ -244,6 +244,8 @@ pub enum Untested<'n> {
     Writers(&'n str),
     /// What a service does about the alternatives that another sends to this topic.
     Alternatives(&'n str),
+    /// The records of this output that a later one with their key has replaced.
+    Intermediate(&'n str),
 }
 
 impl Untested<'_> {
@@ -266,6 +268,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Unchanged(output) => write!(f, "overwriting {output}"),
             Untested::Writers(output) => write!(f, "order of writers at {output}"),
             Untested::Alternatives(topic) => write!(f, "alternatives in {topic}"),
+            Untested::Intermediate(output) => write!(f, "intermediate records in {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
             Untested::Rejection(output) => write!(f, "rejection by {output}"),
         }

@@ -4,17 +4,18 @@ use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
 use retrial_history::Change;
-use retrial_plan::ContractPlan;
+use retrial_plan::{ContractPlan, Untested};
 
 use super::hints::is_changelog;
 use crate::{ledger::identity, serial::SerialRun};
 
-/// Returns [`ContractPlan::merged`]: the compacted changelogs of a program and, if it has
-/// one, each topic that gets the same keys but another number of records at another pace.
-pub(super) fn merged<'r>(
+/// Sets [`ContractPlan::merged`]: the compacted changelogs of a program and, if it has one, each topic that gets the same keys
+/// but another number of records at another pace. Such a topic is a question, unless it has the updates of a store.
+pub(super) fn add<'r>(
+    contract: &mut ContractPlan,
     runs: &'r [SerialRun; 2],
     backlog: impl FnOnce() -> &'r SerialRun,
-) -> IndexMap<String, Vec<String>> {
+) {
     let records = runs[0]
         .ledger
         .writes
@@ -32,12 +33,33 @@ pub(super) fn merged<'r>(
         .collect();
     if !merged.is_empty() && !others.is_empty() {
         let runs = [&runs[0], &runs[1], backlog()];
-        merged.extend(
-            others.into_iter().filter_map(|name| Some((name.to_owned(), identifying(runs, name)?))),
-        );
+        let stores = Vec::from_iter(merged.keys().cloned());
+        for name in others {
+            let Some(fields) = identifying(runs, name) else { continue };
+            merged.insert(name.to_owned(), fields);
+            if !stores.iter().any(|store| runs.iter().all(|run| mirrors(run, name, store))) {
+                let why = "serial runs have different numbers of them, so only the last of each key is compared. Unless a cache \
+                           merges them, the program loses work";
+                contract.untested.insert(Untested::Intermediate(name).to_string(), why.into());
+            }
+        }
     }
     merged.sort_keys();
-    merged
+    contract.merged = merged;
+}
+
+/// True if a topic has one record for each update in a changelog, and none with the id of an input. All that it can lack is
+/// then an intermediate value of the store, which the last one includes.
+fn mirrors(run: &SerialRun, topic: &str, changelog: &str) -> bool {
+    let updates = run
+        .ledger
+        .writes_to(changelog)
+        .filter(|write| matches!(write.output.change, Change::Set(_)));
+    run.ledger.writes_to(topic).count() == updates.count()
+        && run
+            .ledger
+            .writes_to(topic)
+            .all(|write| run.ledger.named_in(&write.output.content).is_empty())
 }
 
 /// Adds the headers of a changelog to its mask. They have the offsets that the program had reached at a flush.

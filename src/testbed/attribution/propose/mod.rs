@@ -73,7 +73,7 @@ pub fn propose(
         run.identify(&identified);
         run
     });
-    contract.merged = merged::merged(runs, || &backlog);
+    merged::add(&mut contract, runs, || &backlog);
     runs.iter_mut().for_each(|run| run.merge(&contract));
     let names: BTreeSet<_> = runs.iter().flat_map(SerialRun::destinations).collect();
     if given.is_outdated {

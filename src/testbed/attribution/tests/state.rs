@@ -73,3 +73,27 @@ fn an_opening_balance_is_no_share_of_the_first_record() {
     assert_eq!(judge(stock, &[0, 1, 3], "0; 2; POST id=order-2 stock=97"), "twice 2");
     assert_eq!(judge(stock, &[0, 1, 3], "0; 2; POST id=order-2 stock=197"), "lost 2");
 }
+
+#[test]
+fn a_missing_record_beside_a_changelog_is_a_question_unless_it_is_an_update_of_that() {
+    let is_asked = |record: fn(u64) -> String, always_stores: bool| {
+        let program = |number: u64, now: u64| {
+            let (key, count) = (number % 2, 11 + number / 2);
+            let update = format!("topic~billing-store-changelog/{key} key=key-{key} value={count}");
+            match now / 100 == 3 && count == 11 {
+                true if always_stores => update,
+                true => String::new(),
+                false => format!("{update}; topic~mails key=key-{key} value={}", record(number)),
+            }
+        };
+        let terms = terms(&proposal(&plan(""), program).contract, program);
+        terms
+            .setup
+            .untested
+            .iter()
+            .any(|question| question.answer.contains("intermediate records in topic mails"))
+    };
+    assert!(!is_asked(|number| (11 + number / 2).to_string(), false));
+    assert!(is_asked(|number| (11 + number / 2).to_string(), true));
+    assert!(is_asked(|number| format!("order-{number}"), false));
+}
