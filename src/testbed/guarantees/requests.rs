@@ -97,7 +97,7 @@ pub(crate) fn at_most_once<'a>(
 /// first sent after it was accepted. For an input, the records are in the order of the declarations.
 ///
 /// *Examines* the first committed record of each accepted request, if the effect is a topic and an earlier record has its key.
-/// If the caller has `samples` and a contract, each story counts as a key, and its records must be in one partition.
+/// If the caller has `samples` and a contract, each story counts as a key too, and its records must be in one partition.
 ///
 /// *Does not check* rows and calls, which have no key, or a key in several partitions (`key-order` does).
 pub(crate) fn in_key_order<'a>(
@@ -108,7 +108,11 @@ pub(crate) fn in_key_order<'a>(
     let samples = model.contract(caller).and_then(|contract| contract.owed_by_sample.get(caller));
     let length = samples.map(|samples| samples.len() as u64).filter(|length| *length > 1);
     at_effects(model, caller, output, |hop| {
-        let firsts = model.requests.of(caller).filter_map(|request| {
+        // The order is checked for each key, and again for each story.
+        let lengths = [None].into_iter().chain(length.map(Some));
+        let requests = lengths
+            .flat_map(|length| model.requests.of(caller).map(move |request| (request, length)));
+        let firsts = requests.filter_map(|(request, length)| {
             let records =
                 request.effects(hop).filter_map(|it| Some((it.output.as_ref()?, it.event)));
             let placed = records.filter_map(|(it, event)| {
@@ -140,6 +144,7 @@ pub(crate) fn in_key_order<'a>(
                 *known = (sent, (request, event));
             }
         }
+        late.dedup_by_key(|overtaken| overtaken.late.1);
         check.with(late).with(split)
     })
 }
