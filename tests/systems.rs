@@ -168,3 +168,27 @@ fn a_service_that_only_updates_gets_copies_of_its_rows() {
         assert!(!report.contains("needs a trial of its own"), "{report}");
     }
 }
+
+#[test]
+#[ignore = "needs Go"]
+fn each_kind_of_event_from_another_service_owes_its_own_outputs() {
+    let samples = [(1, "paid"), (2, "cancelled"), (3, "draft")].map(|(number, status)| {
+        format!(r#"{{"topic": "orders", "payload": {{"id": "ORD-1048{number}", "status": "{status}"}}}}"#)
+    });
+    let case = with_samples("router", &samples.each_ref().map(String::as_str));
+    let check = |flags: &[&str], code| {
+        let services = [
+            "check",
+            "--service=checkout=./service checkout",
+            "--service=charger=./service charger",
+        ];
+        let common = ["--records=samples.jsonl", "--env=CASE=router", "--only=error", "--pairs=0"];
+        case.run(&[&services[..], &common, flags].concat(), &[code])
+    };
+    let drafts = "sample topic charges with value.status=draft";
+    assert_has(
+        &check(&["--env=BUG=yes"], 1),
+        &["✗ charger loses work", "api/refunds: lost", drafts],
+    );
+    check(&[&format!("--output={drafts}=best-effort")], 0);
+}

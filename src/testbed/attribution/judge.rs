@@ -169,7 +169,7 @@ impl Judge<'_> {
     }
 
     pub fn class(&self, work: Work) -> Class {
-        Class::of(&self.ledger.inputs[work], self.plan)
+        Class::of(&self.ledger.inputs[work], self.plan, &self.terms.setup.contract)
     }
 
     /// Returns the input of a generated record or request, if it has arrived.

@@ -22,7 +22,8 @@ pub(crate) enum Class {
     Generated(Arc<str>, u64),
     /// One that is made from this sample beyond the planned number. No serial run has it.
     Extra(Arc<str>, u64),
-    /// Any other record of this topic. Those differ between trials, so they owe only what all of them cause.
+    /// Any other record of this topic or, if the contract splits that, of `TOPIC with FIELD=VALUE`. Those differ between trials, so
+    /// they owe only what all of them cause.
     Other(Arc<str>),
 }
 
@@ -36,14 +37,22 @@ fn sizes(plan: &Plan, source: &str) -> Option<(u64, u64)> {
 }
 
 impl Class {
-    pub fn of(input: &Given, plan: &Plan) -> Class {
+    pub fn of(input: &Given, plan: &Plan, contract: &ContractPlan) -> Class {
         if let Origin::Numbered(source, number) = &input.origin
             && let Some((planned, _)) = sizes(plan, source)
         {
             let class = Class::Generated(source.clone(), *number);
             return if *number < planned { class } else { class.extra(plan) };
         }
-        Class::Other(input.topic().cloned().unwrap_or_default())
+        let topic = input.topic().cloned().unwrap_or_default();
+        Class::Other(match contract.split.get(&*topic) {
+            Some(field) => format!(
+                "{topic} with {field}={}",
+                input.slots().get(field).map_or("", String::as_str)
+            )
+            .into(),
+            None => topic,
+        })
     }
 
     /// Returns the class of the further inputs that are made from the same sample.
@@ -75,6 +84,11 @@ impl Class {
             Class::Other(topic) => format!("topic {topic}"),
         }
     }
+}
+
+/// Returns the topic of a [`Class::Other`]. The name of a topic has no space.
+pub(crate) fn topic_of(class: &str) -> &str {
+    class.split_once(' ').map_or(class, |(topic, _)| topic)
 }
 
 /// The most records of a key whose state is compared only after the last of them.
@@ -140,7 +154,7 @@ impl Observed<'_> {
 }
 
 impl SerialRun {
-    /// Reads the run of a group or a caller from a history. It knows no ids yet.
+    /// Reads the run of a group or a caller from a history. It knows no classes and no ids yet.
     pub fn of(history: &History, plan: &Plan, name: &str) -> Self {
         let group = history.setup.groups.get(name);
         let is_own = |machine: &Arc<str>| match group {
@@ -198,25 +212,28 @@ impl SerialRun {
         };
         let groups =
             history.setup.groups.values().filter(|group| group.members.iter().any(is_inside));
-        let classes: Vec<_> = ledger.inputs.iter().map(|input| Class::of(input, plan)).collect();
+
         let end = history.events.last().map(|event| &event.at);
         SerialRun {
-            samples: classes.iter().map(|class| class.sample(plan)).collect(),
+            samples: Vec::new(),
             overwritten,
             overwriting,
             merged: BTreeSet::new(),
             has_event_time: plan.has_event_time(),
             received: ledger.inputs.iter().map(|input| history.event(input.event).at).collect(),
             awaited: plan.output_delay() + ContractPlan::TAIL,
-            classes,
+            classes: Vec::new(),
             reads: groups.flat_map(|group| group.topics.clone()).collect(),
             times: [inputs.first(), inputs.last(), end].map(|at| at.copied().unwrap_or(0)),
             ledger,
         }
     }
 
-    /// Takes the ids of its inputs from the fields that a contract names.
-    pub(crate) fn identify(&mut self, contract: &ContractPlan) {
+    /// Takes the classes and the ids of its inputs from the fields that a contract names.
+    pub(crate) fn identify(&mut self, plan: &Plan, contract: &ContractPlan) {
+        self.classes =
+            self.ledger.inputs.iter().map(|input| Class::of(input, plan, contract)).collect();
+        self.samples = self.classes.iter().map(|class| class.sample(plan)).collect();
         self.ledger.ids = Ids::default();
         for (work, sample) in self.samples.iter().enumerate() {
             self.ledger.identify(work, contract.ids.get(sample).map_or(&[], Vec::as_slice));

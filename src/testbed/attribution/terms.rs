@@ -23,7 +23,7 @@ use crate::{
     ids::Work,
     items::{Fields, MASKED, is_masked},
     ledger::DELETED,
-    serial::{Class, Observed, SerialRun},
+    serial::{Class, Observed, SerialRun, topic_of},
     template::{self, Known, contrast, differences, quoted},
 };
 
@@ -133,7 +133,7 @@ impl Terms {
     /// Applies a contract to the serial run of the group or caller with this name.
     pub fn new(plan: &Plan, name: &str, contract: ContractPlan, run: &mut SerialRun) -> Self {
         let _span = tracing::debug_span!("contract", of = name).entered();
-        run.identify(&contract);
+        run.identify(plan, &contract);
         run.merge(&contract);
         let run = &*run;
         let (reads, declared) = (run.reads.clone(), Declared::all(plan, name));
@@ -205,7 +205,14 @@ impl Terms {
                 Class::Extra(source, _) => {
                     setup.owed_by_sample.entry(source).or_default().push(owed)
                 }
-                Class::Other(topic) => drop(setup.owed_by_topic.insert(topic, owed)),
+                Class::Other(class) => {
+                    // A record that is never received gets no class, and may have owed any of them.
+                    let of_topic = setup.owed_by_topic.entry(topic_of(&class).into()).or_default();
+                    *of_topic = BTreeSet::from_iter(of_topic.iter().chain(&owed).copied())
+                        .into_iter()
+                        .collect();
+                    setup.owed_by_topic.insert(class, owed);
+                }
             }
         }
         let needs_whole_input = self.required().any(Destination::needs_whole_input);

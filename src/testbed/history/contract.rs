@@ -17,7 +17,7 @@ pub struct ContractSetup {
     pub owed: BTreeMap<(Arc<str>, u64), Vec<usize>>,
     /// Those of the ones that no serial run has, for each sample of their producer or caller.
     pub owed_by_sample: BTreeMap<Arc<str>, Vec<Vec<usize>>>,
-    /// Those of the other records, by topic.
+    /// Those of the other records, by topic. If the contract splits one, also by each of its classes.
     pub owed_by_topic: BTreeMap<Arc<str>, Vec<usize>>,
     /// True if a total is known only for the whole input, and not after each record.
     pub needs_whole_input: bool,

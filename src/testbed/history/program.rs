@@ -150,6 +150,8 @@ pub enum ProgramEvent {
     /// A member received a record with which another program has repeated its output `first`. The two are one piece of work,
     /// even if they differ in a masked field. Its cause is the repeated output.
     Repeats { of: Delivery, first: RecordId },
+    /// A contract splits the topic of this record. `class` is its key in [`ContractSetup::owed_by_topic`](crate::ContractSetup).
+    Classified { record: RecordId, class: Arc<str> },
 }
 
 impl ProgramEvent {

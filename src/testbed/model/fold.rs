@@ -95,6 +95,7 @@ impl<'a> Model<'a> {
             cut_offs: Vec::new(),
             setup_failure: None,
             waived: Vec::new(),
+            classes: Default::default(),
             hangs: Vec::new(),
             quiescences: 0,
         }
@@ -263,6 +264,9 @@ impl<'a> Model<'a> {
             EventKind::Program(ProgramEvent::Hung { how }) => self.hangs.push((event, how)),
             EventKind::Program(ProgramEvent::Waived { record, .. }) => {
                 self.waived.push((self.group_of.get(&*event.node).map(|it| &***it), record));
+            }
+            EventKind::Program(ProgramEvent::Classified { record, class }) => {
+                self.classes.entry(record).or_default().push(class);
             }
             EventKind::Program(ProgramEvent::Asked(question)) => self.questions.push(question),
             EventKind::Program(Uncertain { .. }) => self.uncertainties.push(event),

@@ -124,6 +124,8 @@ pub struct Model<'a> {
     pub setup_failure: Option<&'a Event>,
     /// The records for which nothing is owed, by the group that is excused; `None` stands for all groups.
     pub waived: Vec<(Option<&'a str>, &'a RecordId)>,
+    /// The classes of each record in the contracts that split its topic.
+    pub(crate) classes: HashMap<&'a RecordId, Vec<&'a str>>,
     /// The real programs that stopped working, each with the event and its description.
     pub hangs: Vec<(&'a Event, &'a str)>,
     /// How often the trial was found quiescent for a step.

@@ -21,6 +21,10 @@ pub struct ContractPlan {
     /// real producer are one sample, named like "topic orders". "value.text#3" is the third word of that field.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub ids: IndexMap<String, Vec<String>>,
+    /// For a topic that a real program writes, the field whose value decides what a record causes, such as the type of an event.
+    /// Each value is then a sample, named like "topic orders with value.type=refund".
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub split: IndexMap<String, String>,
     /// The outputs that must not be lost: "at-least-once". With "exactly-once", a duplicate fails `retrial check` too.
     /// Lines on stdout and stderr are compared only if they are listed here.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]

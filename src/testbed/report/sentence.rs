@@ -181,6 +181,7 @@ sentences! {
         Input { 0: input } "input: {}", input.content;
         Output { 0: output } "{output}";
         Waived { record } "nothing is owed for {record}";
+        Classified { record, class } "{record} is a record of {class}";
         Hung { how } "{how}";
         Differed { of, how } "wrote another output for {}@{} than it owes: {how}", of.partition, of.offset;
         Diverted { of, to } "diverts {}@{} to {to}", of.partition, of.offset;

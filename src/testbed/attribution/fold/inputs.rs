@@ -78,14 +78,26 @@ impl Subject {
             self.identify(work);
         }
         self.attribute_early_writes(event, work);
-        let is_new = is_foreign && !self.terms.reached.contains_key(&class);
+        let is_split =
+            self.terms.setup.contract.split.contains_key(delivery.partition.topic.as_str());
+        if let (true, Class::Other(class), Some(record)) =
+            (is_split, class.clone(), delivery.record.clone())
+        {
+            self.emit(
+                Some(event.node.clone()),
+                Some(event.id),
+                ProgramEvent::Classified { record, class },
+            );
+        }
+        let is_new =
+            is_foreign && !self.terms.reached.contains_key(&class) && !self.ledger.is_waived(work);
         // What the group has sent itself for no record, such as a probe at its start, is no input of a serial run either.
         let is_own =
             delivery.record.as_ref().is_some_and(|record| self.ledger.sent.contains_key(record));
         if is_new && !is_own {
-            let topic = &delivery.partition.topic;
+            let sample = class.sample(&self.plan);
             self.doubt(&format!(
-                "the serial run had no such record in {topic}, so what it owes is unknown. Declare \
+                "the serial run had no such record in {sample}, so what it owes is unknown. Declare \
                  the `effect`"
             ));
         }

@@ -11,7 +11,6 @@ use super::subject::Subject;
 use crate::{
     ids::{Work, slots},
     ledger::{Origin, Write},
-    serial::Class,
 };
 
 /// What a record is to its sender, unless it is simply an output that was owed.
@@ -72,7 +71,7 @@ impl Subject {
     ) {
         let (origin, topic) = (Origin::of(delivery), &delivery.partition.topic.0);
         let is_new = |record: &RecordId| {
-            self.terms.reached.contains_key(&Class::Other(topic.clone()))
+            self.terms.setup.owed_by_topic.contains_key(topic)
                 && !self.ledger.sent.contains_key(record)
                 && !self.ledger.works.contains_key(&origin)
         };

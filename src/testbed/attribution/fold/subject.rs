@@ -17,6 +17,7 @@ use crate::{
     judge::Judge,
     ledger::{Credit, Ledger, Origin},
     propose::Additions,
+    serial::topic_of,
     terms::Terms,
 };
 
@@ -92,8 +93,16 @@ impl Subject {
     /// Gives a new input its ids.
     pub(super) fn identify(&mut self, work: Work) {
         if self.terms.has_serial_run {
-            let ids =
-                self.terms.setup.contract.ids.get(&self.judge().class(work).sample(&self.plan));
+            let (all, topic) = (&self.terms.setup.contract.ids, self.ledger.inputs[work].topic());
+            // An alternative of another service may be of a class that no serial run has.
+            let of_topic = || {
+                all.iter().find_map(|(sample, ids)| {
+                    (*topic_of(sample.strip_prefix("topic ")?) == **topic?).then_some(ids)
+                })
+            };
+            let ids = all
+                .get(&self.judge().class(work).sample(&self.plan))
+                .or_else(|| of_topic().filter(|_| self.ledger.is_waived(work)));
             self.ledger.identify(work, ids.map_or(&[], Vec::as_slice));
         } else {
             self.ledger.identify_for_effects(work);

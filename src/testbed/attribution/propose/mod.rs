@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `hints` | what names suggest: lookups, telemetry, logs, caches and rejections |
 //! | `merged` | the topics whose updates a stream processor merges |
+//! | `splits` | the fields by which the records of another service may differ in kind |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
 //! | `templates` | generalises the outputs of a sample's records |
 //! | `additions` | the masks and alternatives that only a trial with faults shows |
@@ -16,6 +17,7 @@ mod additions;
 mod hints;
 mod merged;
 mod outputs;
+mod splits;
 mod templates;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,25 +64,52 @@ pub fn propose(
     plan: &Plan,
     name: &str,
     runs: &mut [SerialRun; 2],
-    backlog: impl FnOnce() -> SerialRun,
+    backlog: impl Fn() -> SerialRun,
+) -> Proposal {
+    let irregular = |proposal: &Proposal| {
+        proposal.contract.untested.values().filter(|why| *why == IS_NOT_GENERATED).count()
+    };
+    let mut best = propose_split(plan, name, IndexMap::new(), runs, &backlog);
+    for (topic, field) in splits::candidates(runs) {
+        if irregular(&best) > 0 {
+            let mut split = best.contract.split.clone();
+            split.insert(topic, field);
+            best = std::cmp::min_by_key(
+                best,
+                propose_split(plan, name, split, runs, &backlog),
+                irregular,
+            );
+        }
+    }
+    best
+}
+
+/// Like [`propose`], with this [`ContractPlan::split`].
+fn propose_split(
+    plan: &Plan,
+    name: &str,
+    split: IndexMap<String, String>,
+    runs: &mut [SerialRun; 2],
+    backlog: &dyn Fn() -> SerialRun,
 ) -> Proposal {
     let given = plan.contract.get(name).cloned().unwrap_or_default();
-    let mut contract = ContractPlan { ids: ids(runs), ..given.without_proposal() };
-    runs.iter_mut().for_each(|run| run.identify(&contract));
-    let identified = ContractPlan { ids: contract.ids.clone(), ..ContractPlan::default() };
+    let mut contract = ContractPlan { split, ..given.without_proposal() };
+    runs.iter_mut().for_each(|run| run.identify(plan, &contract));
+    contract.ids = ids(runs);
+    runs.iter_mut().for_each(|run| run.identify(plan, &contract));
+    let identified = contract.clone();
     let backlog = std::cell::LazyCell::new(move || {
         let mut run = backlog();
-        run.identify(&identified);
+        run.identify(plan, &identified);
         run
     });
     merged::add(&mut contract, runs, || &backlog);
     runs.iter_mut().for_each(|run| run.merge(&contract));
     let names: BTreeSet<_> = runs.iter().flat_map(SerialRun::destinations).collect();
     if given.is_outdated {
-        contract.mask.retain(|pattern, _| names.iter().any(|name| matches_pattern(pattern, name)));
-        contract
-            .require
-            .retain(|pattern, _| names.iter().any(|name| matches_pattern(pattern, name)));
+        let exists = |pattern: &str| names.iter().any(|name| matches_pattern(pattern, name));
+        contract.mask.retain(|pattern, _| exists(pattern));
+        contract.require.retain(|pattern, _| exists(pattern));
     }
     let has_effects = !plan
         .groups

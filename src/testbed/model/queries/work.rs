@@ -122,7 +122,12 @@ impl<'a> Model<'a> {
             None => (0..setups.len()).filter(|kind| !setups[*kind].is_alternative).collect(),
             Some(contract) => {
                 let own = record.and_then(|it| contract.owed_by(&it.producer, it.number));
-                own.or(contract.owed_by_topic.get(&partition.topic.0)).cloned().unwrap_or_default()
+                let classes =
+                    record.and_then(|record| self.classes.get(record)).into_iter().flatten();
+                let mut classes = classes.copied().chain([partition.topic.as_str()]);
+                own.or_else(|| classes.find_map(|class| contract.owed_by_topic.get(class)))
+                    .cloned()
+                    .unwrap_or_default()
             }
         };
         owed.retain(|kind| effects.iter().all(|it| self.kind_of_effect(*it) != *kind));
