@@ -4,6 +4,7 @@
 use std::fs;
 
 use crate::{
+    clients::environment::python,
     discovery::{Project, assert_has},
     outputs::Case,
 };
@@ -153,17 +154,13 @@ fn a_service_that_only_updates_gets_copies_of_its_rows() {
         ("schema.sql", schema),
         ("samples.jsonl", ORDER),
     ]);
-    for driver in ["--env=DRIVER=psycopg", "--env=DRIVER=mysql.connector"] {
-        let report = project.check(
-            0,
-            &[
-                driver,
-                "--migrations=schema.sql",
-                "--records=samples.jsonl",
-                "--only=error",
-                "--pairs=0",
-            ],
-        );
+    let setup = format!("--setup={} main.py schema.sql", python().display());
+    for (driver, rows) in [
+        ("--env=DRIVER=psycopg", &*setup),
+        ("--env=DRIVER=mysql.connector", "--migrations=schema.sql"),
+    ] {
+        let report = project
+            .check(0, &[driver, rows, "--records=samples.jsonl", "--only=error", "--pairs=0"]);
         assert_has(&report, &["The rows of ORD-10482 are copied", "table items: "]);
         assert!(!report.contains("needs a trial of its own"), "{report}");
     }

@@ -48,7 +48,7 @@ pub struct ServerPlan {
     /// all seeds.
     #[serde(skip_serializing_if = "is_default")]
     pub init: Paths,
-    /// For PostgreSQL and MySQL, the ids whose rows are copied after `init`, so that each record finds rows of its own:
+    /// For PostgreSQL and MySQL, the ids whose rows are copied after `init` and `[setup]`, so that each record has its own:
     /// copies."ORD-{pass+20000}" = "ORD-10482". A row gets 2,000 copies if a column has that id; for a number, only a column of a
     /// key counts. Its other unique columns get new values. A table that rejects the copies stays as it is.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]

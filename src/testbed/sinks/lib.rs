@@ -15,11 +15,13 @@
 //! | `scram` | authenticates a program with whatever password it has |
 //! | `service` | the machine of a simulated service, and the faults of its calls |
 //! | `view` | the results of declared queries |
+//! | `copies` | the rows that each new id gets |
 //! | `local`, `mirror` | data in the files of a program's own machine, and copies of those files |
 //! | `server`, `installed` | the state of a real server, and its executable on the host |
 
 mod content;
 mod context;
+mod copies;
 mod dialogue;
 mod elasticsearch;
 mod file;
@@ -49,6 +51,7 @@ mod topic;
 mod view;
 
 pub use context::Context;
+pub use copies::copy_commands;
 pub use dialogue::Dialogue;
 pub use http::{MAX_HEADERS, chunked};
 pub use migrations::find_migrations;

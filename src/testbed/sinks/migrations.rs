@@ -8,10 +8,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use retrial_plan::{ServerKind, ServerPlan, TextTemplate};
+use retrial_plan::{ServerKind, ServerPlan};
 
 /// How the name of each migration ends in the result of [`scripts`].
-const UP: &str = ".up.sql";
+pub(crate) const UP: &str = ".up.sql";
 
 /// The files that the entry point of a container image runs.
 const SUFFIXES: [&str; 3] = [".sql", ".sql.gz", ".sh"];
@@ -75,27 +75,7 @@ pub(crate) fn scripts(
             all.push((name, text));
         }
     }
-    for (template, id) in &server.copies {
-        all.push((
-            format!("retrial-copies-{}{UP}", all.len()),
-            copies(server.kind, template, id).into_bytes(),
-        ));
-    }
     Ok(all)
-}
-
-/// Returns the script for one entry of `copies`. The ids are hexadecimal in it, so that they need no quoting.
-fn copies(kind: Option<ServerKind>, template: &str, id: &str) -> String {
-    let script = match kind {
-        Some(ServerKind::Postgres) => include_str!("postgres/copies.sql"),
-        _ => include_str!("mysql/copies.sql"),
-    };
-    let template = TextTemplate(template.to_owned());
-    let fresh =
-        (0..ServerPlan::COPIES).map(|pass| retrial_payloads::render("", pass, 0, &template, &[]));
-    let fresh: serde_json::Value = fresh.filter(|fresh| fresh != id).collect();
-    let hex = |text: &str| text.bytes().map(|byte| format!("{byte:02x}")).collect::<String>();
-    script.replace("{original}", &hex(id)).replace("{fresh}", &hex(&fresh.to_string()))
 }
 
 /// Returns the directories of a project that have the layout of a migration tool, each with the name of that tool. The

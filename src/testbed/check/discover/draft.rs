@@ -19,7 +19,7 @@ use super::project::{self, Compose};
 use super::samples::{Request, Response, Sample};
 use super::services::{self, HOST, Selection, Service, names};
 use super::streams::internal_topics;
-use super::variants::{Seeds, chains};
+use super::variants::chains;
 
 /// Each further sample makes discovery and the serial runs longer.
 const MAX_SAMPLES: usize = 20;
@@ -536,11 +536,8 @@ impl<'p> Draft<'p> {
             .flat_map(|it| it.split_whitespace())
             .filter(|it| !it.contains("bin/"));
         let read = |path: &str, depth| project::read_all(Path::new(path), depth);
-        let seeds = Seeds {
-            rows: scripts.map(|script| read(script, 2)).collect(),
-            other: files.map(|file| read(file, 0)).collect::<String>()
-                + &self.program.setup.join("\n"),
-        };
+        let seeds = scripts.map(|script| read(script, 2)).chain(files.map(|file| read(file, 0)));
+        let seeds = seeds.collect::<String>() + &self.program.setup.join("\n");
         let needs_order = self.program.needs_order;
         self.input =
             Input::new(chains(&samples, &seeds, needs_order, self.guesses.links), needs_order);

@@ -379,6 +379,13 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
         draft
             .input
             .copies(false)
+            .filter(|_| {
+                draft
+                    .peers
+                    .handshakes
+                    .values()
+                    .any(|peer| matches!(peer.protocol, Protocol::Server(kind) if kind.is_sql()))
+            })
             .map(|(_, id)| format!("The rows of {id} are copied for each new id")),
     );
     let error = draft.input.lasting_error();

@@ -221,7 +221,12 @@ impl Builder<'_> {
             names: names(peer, kind.usual_port()),
             user: peer.handshake.user.clone().filter(is_plain),
             database: peer.handshake.database.clone().filter(is_plain),
-            copies: copies.filter(|_| !init.is_empty()).cloned().collect(),
+            copies: copies
+                .filter(|_| {
+                    kind.is_sql() && !(init.is_empty() && self.draft.program.setup.is_empty())
+                })
+                .cloned()
+                .collect(),
             init: Paths(init),
             env,
             config: replica_set.map(|name| ("replSet".into(), name.into())).into_iter().collect(),

@@ -145,19 +145,11 @@ fn are_related(one: &Sample, other: &Sample) -> bool {
     }
 }
 
-/// The texts of the data that exists before the first record.
-#[derive(Default)]
-pub(super) struct Seeds {
-    /// The scripts of SQL databases, whose rows can be copied.
-    pub rows: String,
-    pub other: String,
-}
-
-/// Groups samples into chains. With `needs_order`, the
+/// Groups samples into chains. `seeds` is the text of the data that exists before the first record. With `needs_order`, the
 /// records of a story differ even if their only id is the key. With `links`, related samples are one chain.
 pub(super) fn chains(
     samples: &[Sample],
-    seeds: &Seeds,
+    seeds: &str,
     needs_order: bool,
     links: bool,
 ) -> Vec<Chain> {
@@ -199,7 +191,7 @@ fn decoded(samples: &[Sample]) -> String {
 
 fn variants(
     samples: &[Sample],
-    seeds: &Seeds,
+    seeds: &str,
     needs_order: bool,
     ranges: &mut Ranges,
 ) -> Vec<Variant> {
@@ -208,12 +200,11 @@ fn variants(
     let (ids, likely) = if is_template { Default::default() } else { ids(samples) };
     let such =
         |keep: &dyn Fn(usize) -> bool| (0..likely).filter(|it| keep(*it)).collect::<Vec<_>>();
-    let fixed = format!("{}\n{}", seeds.other, decoded(samples));
+    let fixed = decoded(samples);
     // The rows of the entity are copied. Those that it refers to, such as products, are shared.
     let mut own = such(&|index| is_key(&ids[index])).into_iter().chain(0..likely.min(1));
-    let copied =
-        own.find(|index| ids[*index][0].is_in(&seeds.rows) && !ids[*index][0].is_in(&fixed));
-    let seeds = &format!("{}\n{fixed}", seeds.rows);
+    let copied = own.find(|index| ids[*index][0].is_in(seeds) && !ids[*index][0].is_in(&fixed));
+    let seeds = &format!("{seeds}\n{fixed}");
     let is_seeded = |it: usize| it > 0 && Some(it) != copied && ids[it][0].is_in(seeds);
     let mut sets = vec![
         such(&|it| !is_seeded(it)),
@@ -570,12 +561,7 @@ mod tests {
             key: Some((*key).into()),
             ..Sample::of_value(value)
         };
-        let all = chains(
-            &samples.iter().map(sample).collect::<Vec<_>>(),
-            &Seeds { rows: seeds.into(), ..Seeds::default() },
-            false,
-            false,
-        );
+        let all = chains(&samples.iter().map(sample).collect::<Vec<_>>(), seeds, false, false);
         all.iter()
             .flat_map(|it| &it.variants[0].samples)
             .map(|it| format!("{} {}", it.key.as_ref().unwrap(), it.value))
@@ -630,8 +616,8 @@ mod tests {
             value: value.into(),
             ..Sample::default()
         });
-        assert_eq!(chains(&samples, &Seeds::default(), false, false).len(), 4);
-        let linked = chains(&samples, &Seeds::default(), false, true);
+        assert_eq!(chains(&samples, "", false, false).len(), 4);
+        let linked = chains(&samples, "", false, true);
         assert_eq!(
             Vec::from_iter(linked.iter().map(Chain::origins)),
             ["users and products and orders", "news"]
@@ -652,8 +638,7 @@ mod tests {
     fn a_story_keeps_its_key_and_tells_its_records_apart() {
         let story = |value: &str, needs_order| {
             let sample = Sample { key: Some("ACC-10482".into()), ..Sample::of_value(value) };
-            let variants =
-                chains(&[sample], &Seeds::default(), needs_order, false).remove(0).variants;
+            let variants = chains(&[sample], "", needs_order, false).remove(0).variants;
             let story = variants.into_iter().find(|variant| variant.entity.is_some());
             Vec::from_iter(
                 story.into_iter().flat_map(|story| story.samples).map(|sample| sample.value),

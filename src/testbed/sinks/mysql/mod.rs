@@ -32,7 +32,7 @@ mod session;
 mod table;
 mod value;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use retrial_plan::{Plan, ServerKind, ServerPlan};
 
@@ -50,7 +50,7 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
 
 /// Returns the executable of a server, and its prepared data directory.
 pub(crate) fn template(plan: &Plan, server: &ServerPlan) -> Result<(PathBuf, PathBuf), String> {
-    let (executable, folder) = (installed::find()?, Path::new(&plan.folder));
-    let data = template::prepare(&installed::RECIPE, &executable, server, folder)?;
+    let executable = installed::find()?;
+    let data = template::prepare(&installed::RECIPE, &executable, server, plan)?;
     Ok((executable, data))
 }

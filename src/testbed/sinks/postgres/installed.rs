@@ -37,7 +37,7 @@ pub(super) fn internal_port(server: &ServerPlan) -> u16 {
 ///
 /// # Errors
 /// Says how to install it, if it is missing.
-pub(super) fn find() -> Result<PathBuf, String> {
+pub(crate) fn find() -> Result<PathBuf, String> {
     let found = find_executable("PostgreSQL", "postgres", "postgresql", newest_postgres())?;
     // Its tools are beside the real file.
     Ok(found.canonicalize().unwrap_or(found))

@@ -27,10 +27,11 @@ mod session;
 mod startup;
 mod template;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use retrial_plan::{Plan, ServerKind, ServerPlan};
 
+pub(crate) use self::installed::find;
 use self::{relay::Relay, template::RECIPE};
 use crate::sink::{Factory, SetupError};
 use crate::{installed::prepare_each, relational};
@@ -54,7 +55,7 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
 
 /// Returns the executable of a server, and its prepared data directory.
 pub(crate) fn template(plan: &Plan, server: &ServerPlan) -> Result<(PathBuf, PathBuf), String> {
-    let (executable, folder) = (installed::find()?, Path::new(&plan.folder));
-    let data = relational::template::prepare(&RECIPE, &executable, server, folder)?;
+    let executable = installed::find()?;
+    let data = relational::template::prepare(&RECIPE, &executable, server, plan)?;
     Ok((executable, data))
 }

@@ -13,7 +13,7 @@ use std::{
 
 use retrial_kernel::{MachineFiles, Program, copy_tree};
 use retrial_machines::{CacheError, cached, simulate, version_of};
-use retrial_plan::ServerPlan;
+use retrial_plan::{Plan, ServerPlan};
 
 /// A server's data directory, below its working directory.
 pub(crate) const DATA: &str = "data";
@@ -32,7 +32,7 @@ pub(crate) struct Recipe {
     pub files: &'static [(&'static str, &'static str)],
 }
 
-/// Returns a prepared data directory. `folder` is the scenario's.
+/// Returns a prepared data directory.
 ///
 /// # Errors
 /// Fails if `init` cannot be read, or if it or the script fails.
@@ -40,9 +40,16 @@ pub(crate) fn prepare(
     recipe: &Recipe,
     executable: &Path,
     server: &ServerPlan,
-    folder: &Path,
+    plan: &Plan,
 ) -> Result<PathBuf, String> {
-    let (scripts, mut options) = (crate::migrations::scripts(folder, server)?, String::new());
+    let (mut scripts, mut options) =
+        (crate::migrations::scripts(Path::new(&plan.folder), server)?, String::new());
+    if plan.setup.commands.is_empty() {
+        let copies = crate::copies::scripts(server).enumerate();
+        scripts.extend(copies.map(|(index, script)| {
+            (format!("retrial-copies-{index}{}", crate::migrations::UP), script.into_bytes())
+        }));
+    }
     let mut environment = vec![(OsString::from("TZ"), OsString::from("UTC"))];
     if !scripts.is_empty() {
         // A script may depend on them: a replication slot needs wal_level=logical.

@@ -14,7 +14,7 @@ use retrial_machines::TrialDirectories;
 use retrial_model::Model;
 use retrial_plan::{End, Plan, ProducerPlan, RunPlan, ServiceCall, ServicePlan, Span};
 use retrial_programs::Observations;
-use retrial_sinks::{Prepared, SetupError};
+use retrial_sinks::{Prepared, SetupError, copy_commands};
 
 use super::{
     drive::{Driven, SETUP, Scope, Stage},
@@ -83,7 +83,7 @@ pub(super) fn snapshot(plan: &Plan, run: Runner) -> Option<Arc<Snapshot>> {
 fn derived(plan: &Plan, scope: Scope) -> Plan {
     let shell = ["sh", "-ec", SCRIPT, MARKER].map(String::from);
     let producer = ProducerPlan {
-        program: Some([&shell[..], &plan.setup.commands[..]].concat()),
+        program: Some([&shell[..], &plan.setup.commands, &copy_commands(plan)].concat()),
         env: plan.setup.env.clone(),
         ..ProducerPlan::default()
     };
@@ -227,7 +227,7 @@ impl Snapshot {
         for kind in model.events_on(SETUP, ..).map(|it| &it.kind) {
             match (kind.program(), kind.client()) {
                 (Some(ProgramEvent::Printed { line }), _) if **line == *MARKER => {
-                    command = commands.next().map_or(command, String::as_str);
+                    command = commands.next().map_or("copies", String::as_str);
                     self.events.clear();
                 }
                 (Some(printed @ ProgramEvent::Printed { .. }), _) => {
