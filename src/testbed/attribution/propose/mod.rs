@@ -111,11 +111,9 @@ fn propose_split(
         contract.mask.retain(|pattern, _| exists(pattern));
         contract.require.retain(|pattern, _| exists(pattern));
     }
-    let has_effects = !plan
-        .groups
-        .get(name)
-        .map_or_else(|| &plan.callers[name].effect, |group| &group.effect)
-        .is_empty();
+    contract.waive.extend(delegated(plan, name, &given, runs));
+    let effects = plan.groups.get(name).map(|group| &group.effect);
+    let has_effects = !effects.unwrap_or_else(|| &plan.callers[name].effect).is_empty();
     let only_line = hints::only_line(&runs[0]).filter(|_| !has_effects);
     let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
     for output in names {
@@ -193,6 +191,32 @@ fn propose_split(
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
+}
+
+/// Returns a caller's waivers for the outputs that have no id of a request, and that only one group writes. The caller could
+/// merely count those, whereas the contract of that group judges them for each record.
+fn delegated(
+    plan: &Plan,
+    caller: &str,
+    given: &ContractPlan,
+    [run, _]: &[SerialRun; 2],
+) -> Vec<(String, String)> {
+    let outputs = run.destinations().into_iter().filter(|output| {
+        plan.callers.contains_key(caller)
+            && given.level_of(output).is_none()
+            && given.waiver(output).is_none()
+    });
+    let waivers = outputs.filter_map(|output| {
+        let groups = run.ledger.writes_to(output).map(|write| {
+            let (group, _) = plan.group_of(&write.output.by)?;
+            let is_judged = plan.contract.get(group)?.waiver(output).is_none()
+                && write.output.medium != Medium::Printed;
+            (is_judged && run.ledger.named_in(&write.output.content).is_empty()).then_some(group)
+        });
+        let group = groups.reduce(|one, other| one.filter(|_| one == other))??;
+        Some((output.to_string(), format!("the contract of {group} has it")))
+    });
+    waivers.collect()
 }
 
 /// Keeps each mask that an outdated contract has in this output, as long as it still matches. Its owner may have written it.
