@@ -43,7 +43,13 @@ fn each_group_of_a_process_is_fed_and_judged() {
 #[ignore = "needs Go"]
 fn a_repetition_with_a_new_id_is_a_duplicate_from_end_to_end() {
     let case = with_samples("two-services", &[ORDER]);
-    let compose = "services: {charger: {build: ., command: ./service charger}, checkout: {build: ., command: [./service, checkout]}}";
+    let compose =
+        "services: {charger: {build: ., command: ./service charger}, checkout: {build: .}}";
+    fs::write(
+        case.directory.join("Dockerfile"),
+        "FROM scratch\nCMD [\"./service\", \\\n \"checkout\"]\n",
+    )
+    .unwrap();
     fs::write(case.directory.join("compose.yaml"), compose).unwrap();
     let discover = "check --compose compose.yaml --records samples.jsonl --expect exactly-once --output topic*=at-least-once";
     let (env, faults) = ("--env CASE=two-services", "--only kill --pairs 0 --fail-fast");

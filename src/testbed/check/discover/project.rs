@@ -146,6 +146,15 @@ impl Compose {
     }
 }
 
+/// Returns the `CMD` or the `ENTRYPOINT` of a Dockerfile's last stage, in exec form.
+fn instruction(dockerfile: &str, keyword: &str) -> Option<Command> {
+    let text = dockerfile.replace('\r', "").replace("\\\n", "");
+    let lines = text.lines().rev().filter_map(|line| line.trim().split_once(char::is_whitespace));
+    let mut stage = lines.take_while(|(word, _)| !word.eq_ignore_ascii_case("FROM"));
+    let (_, rest) = stage.find(|(word, _)| word.eq_ignore_ascii_case(keyword))?;
+    Some(serde_json::from_str(rest).unwrap_or_else(|_| ["sh", "-c", rest].map(String::from).into()))
+}
+
 /// Returns the items of a list, or a single value.
 fn items(value: &Value) -> &[Value] {
     value.as_sequence().map_or(std::slice::from_ref(value), |it| it)
@@ -170,10 +179,20 @@ impl Reader<'_> {
         self.directory.join(self.text(build).or(self.text(&build["context"])).unwrap_or(".".into()))
     }
 
-    /// Returns the entry point and the command, which run in the context of the build.
+    /// Returns the entry point and the command, which run in the context of the build. The Dockerfile has their defaults.
     fn command(&self, service: &Value) -> Result<Command, &'static str> {
         let mut words = Vec::new();
-        for part in [&service["entrypoint"], &service["command"]] {
+        let image = read_all(&self.dockerfile(&service["build"]), 0);
+        let is_default = |key: &str| {
+            !service["build"].is_null() && service["entrypoint"].is_null() && service[key].is_null()
+        };
+        for (key, keyword) in [("entrypoint", "ENTRYPOINT"), ("command", "CMD")] {
+            let part = &service[key];
+            words.extend(
+                instruction(&image, keyword)
+                    .filter(|_| is_default(key) && service["build"]["target"].is_null())
+                    .unwrap_or_default(),
+            );
             for item in items(part) {
                 // Only an environment can refer to a value, and a scenario must not store one.
                 match self.text(item) {
@@ -197,11 +216,14 @@ impl Reader<'_> {
         Ok(enter.into_iter().filter(|_| directory != Path::new("")).chain(words).collect())
     }
 
+    fn dockerfile(&self, build: &Value) -> PathBuf {
+        self.context(build).join(self.text(&build["dockerfile"]).unwrap_or("Dockerfile".into()))
+    }
+
     fn is_built_here(&self, service: &Value) -> bool {
         let build = &service["build"];
         let context = self.context(build);
-        let dockerfile =
-            context.join(self.text(&build["dockerfile"]).unwrap_or("Dockerfile".into()));
+        let dockerfile = self.dockerfile(build);
         let is_here = |it: &Path| it.canonicalize().ok() == Path::new(".").canonicalize().ok();
         !build.is_null() && (is_here(&context) || dockerfile.parent().is_some_and(is_here))
     }
