@@ -141,7 +141,8 @@ impl Site<'_> {
             2 * partitions,
         )?;
         let has_keys = plan.producers[name].key.is_some();
-        let repeats_keys = has_keys && records.iter().skip(1).any(|it| it.0 == records[0].0);
+        let recurs_after =
+            |count| has_keys && records.iter().skip(count).any(|(key, _)| *key == records[0].0);
         let among = if plan.run.paced { stage.burst() } else { 2 };
         let send = |kind| {
             self.on(
@@ -168,7 +169,10 @@ impl Site<'_> {
                 send(Basic::MissingKey)
             }
             _ if !plan.run.paced => return None,
-            Fault::HotKey if repeats_keys && stage.judges_extras(name) => send(Basic::HotKey),
+            // The key of a story ends with its pass.
+            Fault::HotKey if recurs_after(stage.pass as usize) && stage.judges_extras(name) => {
+                send(Basic::HotKey)
+            }
             Fault::Backlog if stage.judges_extras(name) => send(Basic::Backlog),
             // The round sends its input late.
             Fault::Lag if !stage.lagging(topic).is_empty() => self.first(Action::Note),
@@ -178,7 +182,7 @@ impl Site<'_> {
             Fault::Transactions => {
                 [self.first(Action::Note), lag(Basic::Pause, Span::from_millis(2_500))].concat()
             }
-            Fault::Compaction if repeats_keys && !stage.has_totals() => [
+            Fault::Compaction if recurs_after(1) && !stage.has_totals() => [
                 self.on(Basic::Compact, Victim::topic(plan, topic)?, COMPACTION),
                 lag(Basic::Crash, COMPACTION),
             ]

@@ -484,6 +484,8 @@ groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.
     for plan in [&*plan, &stories] {
         let stage = Stage::new(&paced(plan, Serial::Brief).unwrap(), &options());
         let rounds = singles(&stage, &points);
+        let has_hot_key = rounds.iter().any(|round| round.fault() == Some(Fault::HotKey));
+        assert_ne!(has_hot_key, stage.has_stories());
         untried.retain(|fault| rounds.iter().all(|round| round.fault() != Some(*fault)));
         for pack in packs(&stage, rounds, true) {
             for first in 0..pack.len() {
