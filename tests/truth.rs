@@ -35,5 +35,5 @@ fn verdicts_agree_with_the_ledgers_of_real_programs() {
 #[test]
 #[ignore = "needs Python, Node.js and Go"]
 fn a_check_finds_bugs_without_a_hint_and_accuses_no_twin() {
-    passes("search.py", "truth-search", &["commit-first", "batch-call"]);
+    passes("search.py", "truth-search", &["running-total", "batch-call"]);
 }

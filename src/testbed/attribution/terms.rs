@@ -20,7 +20,7 @@ use retrial_plan::{
 
 use crate::{
     declared::Declared,
-    ids::Work,
+    ids::{Work, is_time},
     items::{Fields, MASKED, is_masked},
     ledger::DELETED,
     serial::{Class, Observed, SerialRun, topic_of},
@@ -225,7 +225,7 @@ impl Terms {
     }
 
     /// Returns [`ContractSetup::stateful`]. Two consecutive samples of one key show such an output, if they are equal apart
-    /// from their ids and numbers, and their outputs differ in more than copies of those.
+    /// from their ids and numbers, and their outputs differ in more than copies of those. So do equal records of a key that recurs.
     fn stateful(&self, contract: &ContractPlan, run: &SerialRun) -> Vec<Arc<str>> {
         let shape = |work: Work| {
             let ids = contract.ids.get(&run.samples[work]).map_or(&[][..], Vec::as_slice);
@@ -256,10 +256,21 @@ impl Terms {
             let has_key = shape(first).iter().any(|(slot, _)| slot.starts_with(Field::KEY));
             has_key && run.samples[first] != run.samples[second] && shape(first) == shape(second)
         });
+        let mut equals: BTreeMap<_, Vec<&Class>> = BTreeMap::new();
+        for &work in works.iter().filter(|work| run.ledger.inputs[**work].key().next().is_some()) {
+            let (sample, slots) = (&run.samples[work], run.ledger.inputs[work].slots());
+            let is_id =
+                |slot: &String| contract.ids.get(sample).is_some_and(|ids| ids.contains(slot));
+            let words = slots.iter().filter(|(slot, word)| {
+                slot.starts_with(Field::KEY) || !(is_id(slot) || is_time(word))
+            });
+            equals.entry((sample, Vec::from_iter(words))).or_default().push(&run.classes[work]);
+        }
+
         let stateful = self.required().filter(|destination| {
             let differs =
                 |&(first, second)| contents(destination, first) != contents(destination, second);
-            pairs.iter().any(differs)
+            pairs.iter().any(differs) || destination.has_running_value(equals.values())
         });
         stateful.map(|destination| destination.name.clone()).collect()
     }
@@ -809,6 +820,32 @@ impl Destination {
     /// Returns the one input that caused an output with these compared fields and without an id.
     pub fn owner(&self, fields: &Fields) -> Option<&Class> {
         if let [only] = &self.unnamed.get(fields)?[..] { only.as_ref() } else { None }
+    }
+
+    /// True if a `{serial}` field differs between equal records of one key, and some value of it occurs for two keys. One that
+    /// is computed from an id, such as a signature, never recurs.
+    fn has_running_value<'c>(&self, equals: impl Iterator<Item = &'c Vec<&'c Class>>) -> bool {
+        let mut seen = BTreeSet::new();
+        let changing = equals.flat_map(|classes| {
+            let mut values: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+            for (index, owed) in classes
+                .iter()
+                .filter_map(|class| self.owed.get(*class))
+                .flat_map(|own| own.iter().enumerate())
+            {
+                let content = self.templates[owed.template].content.iter();
+                for (name, _) in content.filter(|(_, pattern)| pattern.contains(template::SERIAL)) {
+                    values
+                        .entry((index, name))
+                        .or_default()
+                        .extend(owed.fields.as_ref().and_then(|fields| fields.get(name)));
+                }
+            }
+            values.into_iter().filter(|(_, values)| values.len() > 1)
+        });
+        changing
+            .flat_map(|(field, values)| values.into_iter().map(move |value| (field, value)))
+            .any(|value| !seen.insert(value))
     }
 
     /// True if some of it is judged only at the end.
