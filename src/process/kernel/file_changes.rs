@@ -12,10 +12,7 @@ use syscalls::Sysno;
 
 use crate::{
     FileChange, FileWrites,
-    abi::{
-        arguments::Fd,
-        file::{Named, PathCall},
-    },
+    abi::{arguments::Fd, file::Named, operands::PathCall},
     calls::WRITES,
     descriptors::FIRST_VIRTUAL_FD,
     files::{self, is_unnamed},

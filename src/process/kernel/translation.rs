@@ -8,8 +8,6 @@
 //! machine runs in between.
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
-mod operands;
-
 use std::{
     ffi::OsStr,
     fs::{self, File},
@@ -29,12 +27,12 @@ use rustix::fs::{AtFlags, CWD, Mode, OFlags, RenameFlags};
 use syscalls::Sysno;
 use zerocopy::IntoBytes as _;
 
-use self::operands::{Effect, Operand, operands};
 use crate::{
     abi::{
         USER,
         arguments::{Fd, Ptr},
         file::AT_FDCWD,
+        operands::{Effect, Operand, operands},
     },
     calls::ON_NAMESPACES,
     dependencies::Access,

@@ -3,9 +3,7 @@
 use std::mem::offset_of;
 
 use linux_raw_sys::general;
-use retrial_trap::Syscall;
 use rustix::fs::FileType;
-use syscalls::Sysno;
 use zerocopy::IntoBytes as _;
 
 use super::{
@@ -169,54 +167,3 @@ impl FileRef {
 
 /// A `dirfd` and the address of a path.
 pub(crate) type Named = (Fd, Ptr<u8>);
-
-/// A call that may change a file or directory by its name, with its flags or length. The host carries these out, and
-/// modification times, the simulated disk and the file observer each follow them.
-#[derive(Clone, Copy)]
-pub(crate) enum PathCall {
-    Open(Named, i32),
-    Truncate(Named, u64),
-    /// mkdir(2) and mknod(2).
-    Make(Named),
-    Symlink(Named),
-    Link(Named, Named, i32),
-    Unlink(Named),
-    #[cfg_attr(not(target_arch = "x86_64"), allow(dead_code, reason = "a legacy call"))]
-    Rmdir(Named),
-    Rename(Named, Named, u32),
-}
-
-impl PathCall {
-    pub fn of(call: &Syscall) -> Option<PathCall> {
-        let [first, second, third, fourth, fifth, _] = call.arguments;
-        let at = |directory: u64, path| (Fd(directory as i32), Ptr::new(path));
-        let here = |path| (AT_FDCWD, Ptr::new(path));
-        Some(match Sysno::new(call.number as usize)? {
-            Sysno::openat => Self::Open(at(first, second), third as i32),
-            Sysno::truncate => Self::Truncate(here(first), second),
-            Sysno::mkdirat | Sysno::mknodat => Self::Make(at(first, second)),
-            Sysno::symlinkat => Self::Symlink(at(second, third)),
-            Sysno::linkat => Self::Link(at(first, second), at(third, fourth), fifth as i32),
-            Sysno::unlinkat => Self::Unlink(at(first, second)),
-            Sysno::renameat => Self::Rename(at(first, second), at(third, fourth), 0),
-            Sysno::renameat2 => Self::Rename(at(first, second), at(third, fourth), fifth as u32),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::open => Self::Open(here(first), second as i32),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::creat => Self::Open(here(first), libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::mkdir | Sysno::mknod => Self::Make(here(first)),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::symlink => Self::Symlink(here(second)),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::link => Self::Link(here(first), here(second), 0),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::unlink => Self::Unlink(here(first)),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::rmdir => Self::Rmdir(here(first)),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::rename => Self::Rename(here(first), here(second), 0),
-            _ => return None,
-        })
-    }
-}

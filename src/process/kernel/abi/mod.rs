@@ -5,6 +5,7 @@ pub(crate) mod file;
 pub(crate) mod ipc;
 pub(crate) mod layout;
 pub(crate) mod lock;
+pub(crate) mod operands;
 pub(crate) mod poll;
 pub(crate) mod process;
 pub(crate) mod signal;

@@ -9,7 +9,7 @@ use retrial_trap::Syscall;
 
 use super::{Change, Disk, DiskAccess, Files};
 use crate::{
-    abi::file::{Named, PathCall},
+    abi::{file::Named, operands::PathCall},
     errno::Errno,
     limits::MAX_DIRECTORY_BYTES,
     paths::Place,

@@ -14,7 +14,8 @@ use crate::abi::{
 use crate::{
     abi::{
         arguments::{Fd, Ptr},
-        file::{FileRef, PathCall, Stat, Statfs, Statx},
+        file::{FileRef, Stat, Statfs, Statx},
+        operands::PathCall,
         time::Timespec,
     },
     errno::Errno,

@@ -8,7 +8,7 @@ use std::{
 
 use super::Metadata;
 use crate::{
-    abi::file::{Named, PathCall},
+    abi::{file::Named, operands::PathCall},
     errno::Errno,
     files::link_to,
     hardware::is_missing,

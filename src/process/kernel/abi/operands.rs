@@ -3,10 +3,13 @@
 use retrial_trap::Syscall;
 use syscalls::Sysno;
 
-use crate::abi::{arguments::Fd, file::AT_FDCWD};
+use super::{
+    arguments::{Fd, Ptr},
+    file::{AT_FDCWD, Named},
+};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Effect {
+pub(crate) enum Effect {
     Read,
     ReadLink,
     /// Makes it the working directory.
@@ -45,7 +48,7 @@ impl Effect {
 
 /// A file that a call names.
 #[derive(Clone, Copy)]
-pub(super) struct Operand {
+pub(crate) struct Operand {
     /// The directory at which a relative path starts. Without a path, the file itself.
     pub descriptor: Fd,
     /// The index of the argument that points to its path.
@@ -56,7 +59,7 @@ pub(super) struct Operand {
 
 /// Returns the files of a call that may reach the host. Writes through a descriptor are not among them, because opening
 /// it was the change.
-pub(super) fn operands(call: &Syscall) -> Option<(Operand, Option<Operand>)> {
+pub(crate) fn operands(call: &Syscall) -> Option<(Operand, Option<Operand>)> {
     use Effect::{Change, Create, Enter, Open, Read, ReadLink, Remove};
     let int = |index: usize| call.arguments[index] as i32;
     let path = |index, effect: Effect| {
@@ -116,4 +119,46 @@ pub(super) fn operands(call: &Syscall) -> Option<(Operand, Option<Operand>)> {
         _ => return None,
     };
     Some((only, None))
+}
+
+/// A call that may change a file or directory by its name, with its flags or length. The host carries these out, and
+/// modification times, the simulated disk and the file observer each follow them.
+#[derive(Clone, Copy)]
+pub(crate) enum PathCall {
+    Open(Named, i32),
+    Truncate(Named, u64),
+    /// mkdir(2) and mknod(2).
+    Make(Named),
+    Symlink(Named),
+    Link(Named, Named, i32),
+    Unlink(Named),
+    #[cfg_attr(not(target_arch = "x86_64"), allow(dead_code, reason = "a legacy call"))]
+    Rmdir(Named),
+    Rename(Named, Named, u32),
+}
+
+impl PathCall {
+    pub fn of(call: &Syscall) -> Option<PathCall> {
+        let (first, second) = operands(call)?;
+        let named =
+            |operand: Operand| Some((operand.descriptor, Ptr::new(call.arguments[operand.path?])));
+        let (file, other) = (named(first)?, second.and_then(named));
+        let flags = call.arguments[4];
+        Some(match (Sysno::new(call.number as usize)?, first.effect, other) {
+            (Sysno::truncate, ..) => Self::Truncate(file, call.arguments[1]),
+            (Sysno::symlinkat, ..) => Self::Symlink(file),
+            #[cfg(target_arch = "x86_64")]
+            (Sysno::symlink, ..) => Self::Symlink(file),
+            #[cfg(target_arch = "x86_64")]
+            (Sysno::rmdir, ..) => Self::Rmdir(file),
+            (Sysno::linkat, _, Some(to)) => Self::Link(file, to, flags as i32),
+            (Sysno::renameat2, _, Some(to)) => Self::Rename(file, to, flags as u32),
+            (_, Effect::Change, Some(to)) => Self::Link(file, to, 0),
+            (_, Effect::Remove, Some(to)) => Self::Rename(file, to, 0),
+            (_, Effect::Remove, None) => Self::Unlink(file),
+            (_, Effect::Create, _) => Self::Make(file),
+            (_, Effect::Open(flags), _) => Self::Open(file, flags),
+            _ => return None,
+        })
+    }
 }
