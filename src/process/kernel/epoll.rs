@@ -1,4 +1,4 @@
-//! epoll(7). A scan learns the readiness of each object from a function, `poll`.
+//! epoll(7). A scan learns the readiness of each object from a function, `poll`, which is told the wanted events.
 
 use crate::{
     abi::{arguments::Fd, poll::EpollEvent},
@@ -64,7 +64,7 @@ impl Epoll {
     }
 
     /// An epoll instance is readable if it has an event to report.
-    pub fn readiness(self, mut poll: impl FnMut(ObjectId) -> Readiness) -> Readiness {
+    pub fn readiness(self, mut poll: impl FnMut(ObjectId, u32) -> Readiness) -> Readiness {
         let mut ready = Readiness::default();
         for mut interest in self.interests {
             if interest.take_event(&mut poll).is_some() {
@@ -75,33 +75,43 @@ impl Epoll {
         ready
     }
 
-    /// Returns up to `limit` events, which then count as reported.
-    pub fn take_events(
+    /// Reports up to `limit` events and returns their number. `copy_out` returns how many of them reached the caller.
+    /// The others stay pending, and if that is all of them the call fails with `EFAULT`.
+    pub fn report_events(
         &mut self,
         limit: usize,
-        mut poll: impl FnMut(ObjectId) -> Readiness,
-    ) -> Vec<EpollEvent> {
+        mut poll: impl FnMut(ObjectId, u32) -> Readiness,
+        copy_out: impl FnOnce(&[EpollEvent]) -> usize,
+    ) -> Result<usize, Errno> {
         let count = self.interests.len();
-        let mut events = Vec::new();
+        let (mut events, mut unreported) = (Vec::new(), Vec::new());
         for index in self.next..self.next + count {
             if events.len() == limit {
                 break;
             }
             self.next = index + 1;
-            events.extend(self.interests[index % count].take_event(&mut poll));
+            let (index, before) = (index % count, self.interests[index % count]);
+            if let Some(event) = self.interests[index].take_event(&mut poll) {
+                events.push(event);
+                unreported.push((index, before));
+            }
         }
         self.next = self.next.checked_rem(count).unwrap_or(0);
-        events
+        let copied = copy_out(&events);
+        for &(index, before) in unreported[copied..].iter().rev() {
+            (self.interests[index], self.next) = (before, index);
+        }
+        if copied == 0 && !events.is_empty() { Err(Errno(libc::EFAULT)) } else { Ok(copied) }
     }
 }
 
 impl Interest {
     /// Returns the events to report for one descriptor; `None` if it is not ready, or is edge-triggered and unchanged.
-    fn take_event(&mut self, poll: impl FnOnce(ObjectId) -> Readiness) -> Option<EpollEvent> {
+    fn take_event(&mut self, poll: impl FnOnce(ObjectId, u32) -> Readiness) -> Option<EpollEvent> {
         if !self.is_armed {
             return None;
         }
-        let ready = poll(self.object);
+        let ready = poll(self.object, self.events);
         let found = ready.events & (self.events | ERROR | HANG_UP);
         let is_edge_triggered = self.events & libc::EPOLLET as u32 != 0;
         if found == 0 || is_edge_triggered && self.reported_edge == Some(ready.edge) {

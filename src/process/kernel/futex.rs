@@ -84,14 +84,20 @@ pub(crate) fn wake(tasks: &mut Tasks, key: FutexKey, bits: u32, count: usize) ->
     waiting.len()
 }
 
-/// Moves up to `count` waiters to another futex word.
+/// Moves up to `count` waiters in FIFO order behind those of another futex word, and returns how many it moved.
 pub(crate) fn requeue(tasks: &mut Tasks, from: FutexKey, to: FutexKey, count: usize) -> usize {
     let futexes = tasks.threads.iter_mut().filter_map(|thread| match &mut thread.state {
         ThreadState::Blocked(_, Wait { on: On::Futex(futex), .. }) => Some(futex),
         _ => None,
     });
-    let here = futexes.filter(|futex| futex.key.matches(from));
-    here.take(count).map(|futex| futex.key = to).count()
+    let mut waiting: Vec<_> = futexes.filter(|futex| futex.key.matches(from)).collect();
+    waiting.sort_by_key(|futex| futex.sequence);
+    waiting.truncate(count);
+    for futex in &mut waiting {
+        tasks.futex_waits += 1;
+        (futex.key, futex.sequence) = (to, tasks.futex_waits);
+    }
+    waiting.len()
 }
 
 /// Applies the operation of `FUTEX_WAKE_OP` to a word, and returns the result of the comparison with its old value.

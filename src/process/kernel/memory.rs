@@ -63,7 +63,7 @@ layout! {
     }
 }
 
-/// The memory of one process. Each method makes one access, unless a path is long.
+/// The memory of one process. Each method makes one access, unless a path is long or an address bad.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Memory(Pid);
 
@@ -140,6 +140,19 @@ impl Memory {
         values: &[T],
     ) -> Result<(), Errno> {
         self.write_bytes(address.cast(), values.as_bytes())
+    }
+
+    /// Writes the values that precede the first bad address, and returns how many those are.
+    pub fn write_leading<T: IntoBytes + Immutable + Copy>(
+        self,
+        address: Ptr<T>,
+        values: &[T],
+    ) -> usize {
+        if self.write_array(address, values).is_ok() {
+            return values.len();
+        }
+        let is_bad = |(index, value)| self.write(address.element(index), value).is_err();
+        values.iter().enumerate().position(is_bad).unwrap_or(values.len())
     }
 
     pub fn write_bytes(self, address: Ptr<u8>, bytes: &[u8]) -> Result<(), Errno> {

@@ -10,7 +10,7 @@ use retrial_env::Lock;
 use crate::{
     errno::Errno,
     polling::{ERROR, HANG_UP, IN, OUT, Readiness},
-    streams::copy_front,
+    streams::{CopyOut, copy_front},
 };
 
 /// The default capacity of a pipe in bytes, and the largest that an ordinary user may set (pipe(7)).
@@ -95,8 +95,13 @@ impl PipeEnd {
         Ok(())
     }
 
-    /// Reads up to `limit` bytes; `None` if the read would block.
-    pub fn read(&self, limit: usize, peeks: bool) -> Result<Option<Vec<u8>>, Errno> {
+    /// Reads up to `limit` bytes; `None` if the read would block. The pipe keeps them if `copy_out` fails.
+    pub fn read(
+        &self,
+        limit: usize,
+        peeks: bool,
+        copy_out: impl CopyOut,
+    ) -> Result<Option<Vec<u8>>, Errno> {
         if !self.reads {
             return Err(Errno(libc::EBADF));
         }
@@ -107,6 +112,7 @@ impl PipeEnd {
         let length = limit.min(buffer.bytes.len());
         let mut bytes = Vec::new();
         copy_front(&buffer.bytes, length, &mut bytes);
+        copy_out(&bytes)?;
         if !peeks {
             buffer.reads += 1;
             buffer.bytes.drain(..length);

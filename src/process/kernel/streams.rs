@@ -20,6 +20,11 @@ pub(crate) enum Direction {
     Write,
 }
 
+/// Hands the bytes of a read to its caller, or fails with `EFAULT`.
+pub(crate) trait CopyOut: FnOnce(&[u8]) -> Result<(), Errno> {}
+
+impl<F: FnOnce(&[u8]) -> Result<(), Errno>> CopyOut for F {}
+
 /// Copies the first `length` bytes of a queue.
 pub(crate) fn copy_front(from: &VecDeque<u8>, length: usize, into: &mut Vec<u8>) {
     let (front, back) = from.as_slices();
@@ -42,9 +47,11 @@ impl Text {
         self.content.len() - self.position
     }
 
-    pub fn read(&mut self, limit: usize) -> Vec<u8> {
-        let start = self.set_position(self.position.saturating_add(limit));
-        self.content.as_bytes()[start..self.position].to_vec()
+    pub fn read(&mut self, limit: usize, copy_out: impl CopyOut) -> Result<Vec<u8>, Errno> {
+        let bytes = &self.content.as_bytes()[self.position..][..limit.min(self.readable())];
+        copy_out(bytes)?;
+        self.position += bytes.len();
+        Ok(bytes.to_vec())
     }
 
     /// Moves to this position, or to the end if that is before it. Returns the previous position.
@@ -69,18 +76,21 @@ pub(crate) struct Eventfd {
     value: u64,
     /// `EFD_SEMAPHORE`: a read decrements the counter instead of resetting it.
     is_semaphore: bool,
+    /// The numbers of reads and of writes, for edge-triggered epoll.
+    reads: u64,
     writes: u64,
 }
 
 impl Eventfd {
     pub fn new(value: u32, is_semaphore: bool) -> Self {
-        Eventfd { value: value.into(), is_semaphore, writes: 0 }
+        Eventfd { value: value.into(), is_semaphore, reads: 0, writes: 0 }
     }
 
     /// `None` if the read would block.
     pub fn read(&mut self) -> Option<u64> {
         let taken = if self.is_semaphore { self.value.min(1) } else { self.value };
         self.value -= taken;
+        self.reads += u64::from(taken > 0);
         (taken > 0).then_some(taken)
     }
 
@@ -97,9 +107,12 @@ impl Eventfd {
         }))
     }
 
-    pub fn readiness(&self) -> Readiness {
+    /// A write is an edge only for those who want to read, and a read only for those who want to write.
+    pub fn readiness(&self, wanted: u32) -> Readiness {
         let readable = if self.value > 0 { IN } else { 0 };
         let writable = if self.value < u64::MAX - 1 { OUT } else { 0 };
-        Readiness { events: readable | writable, edge: self.writes }
+        let edges = |events, count| if wanted & events == 0 { 0 } else { count };
+        let edge = edges(IN, self.writes) + edges(OUT, self.reads);
+        Readiness { events: readable | writable, edge }
     }
 }

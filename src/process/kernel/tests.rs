@@ -19,6 +19,7 @@ mod files;
 mod fuzz;
 mod hosts;
 mod policy;
+mod queues;
 mod sandbox;
 mod signals;
 mod slack;

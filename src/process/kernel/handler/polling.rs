@@ -210,10 +210,14 @@ impl Kernel {
         let max_events = max_events.ok_or(Errno(libc::EINVAL))?;
         // No instance contains itself, so the scan does not miss its list.
         let mut epoll = std::mem::take(epoll);
-        let found = epoll.take_events(max_events, |object| self.readiness(object));
+        let memory = self.memory();
+        let reported = epoll.report_events(
+            max_events,
+            |object, wanted| self.readiness(object, wanted),
+            |found| memory.write_leading(events, found),
+        );
         *self.objects.epoll(id)? = epoll;
-        self.memory().write_array(events, &found)?;
-        Ok(self.return_or_block(found.len() as i64, deadline))
+        Ok(self.return_or_block(reported? as i64, deadline))
     }
 
     /// Looks up the descriptor that should be an epoll instance; `EINVAL` if it is a host file.
@@ -221,13 +225,14 @@ impl Kernel {
         if self.is_open_on_host(fd) { Err(Errno(libc::EINVAL)) } else { self.object(fd) }
     }
 
-    /// Returns the object's readiness, and registers the kernel's waker for changes to it.
-    pub(super) fn readiness(&mut self, id: ObjectId) -> Readiness {
+    /// Returns the object's readiness, and registers the kernel's waker for changes to it. Its edge may depend on
+    /// the `wanted` events.
+    pub(super) fn readiness(&mut self, id: ObjectId, wanted: u32) -> Readiness {
         let now = self.clock.now;
         match &self.objects[id].object {
             &Object::Socket(socket) => self.net().readiness(socket),
             Object::Pipe(end) => end.readiness(),
-            Object::Eventfd(eventfd) => eventfd.readiness(),
+            Object::Eventfd(eventfd) => eventfd.readiness(wanted),
             Object::Timerfd(timer) => {
                 let has_ended = timer.countdown.deadline.is_some_and(|deadline| deadline <= now);
                 let edge = timer.countdown.deadline.unwrap_or(0);
@@ -240,7 +245,9 @@ impl Kernel {
             &Object::Pidfd(pid) => self.pidfd_readiness(pid),
             Object::Output(_) => Readiness { events: OUT, edge: 0 },
             Object::Random | Object::Text(_) => Readiness { events: IN | OUT, edge: 0 },
-            Object::Epoll(epoll) => epoll.clone().readiness(|object| self.readiness(object)),
+            Object::Epoll(epoll) => {
+                epoll.clone().readiness(|object, wanted| self.readiness(object, wanted))
+            }
             Object::Inotify(inotify) => inotify.lock().readiness(),
             Object::Stub => Readiness::default(),
         }
@@ -255,7 +262,7 @@ impl Kernel {
             return wanted & (IN | OUT);
         }
         match self.object(fd) {
-            Ok(object) => self.readiness(object).events & (wanted | ERROR | HANG_UP),
+            Ok(object) => self.readiness(object, wanted).events & (wanted | ERROR | HANG_UP),
             Err(_) => INVALID,
         }
     }

@@ -17,7 +17,7 @@ use crate::{
         Delivered, Family, Progress, Recipient, Right, Sending, SocketId, Transfer, read_address,
         write_address,
     },
-    streams::{Direction, MAX_TRANSFER_BYTES},
+    streams::{CopyOut, Direction, MAX_TRANSFER_BYTES},
     wait::{Outcome, SyscallResult},
 };
 
@@ -131,12 +131,15 @@ impl Kernel {
         id: SocketId,
         limit: usize,
         peeks: bool,
+        copy_out: impl CopyOut,
     ) -> Result<Option<Vec<u8>>, Errno> {
-        let Some(received) = self.net().try_receive(id, limit, peeks)? else { return Ok(None) };
+        let Some(received) = self.net().try_receive(id, limit, peeks, copy_out)? else {
+            return Ok(None);
+        };
         if !peeks {
             self.release_rights(received.envelope.rights);
         }
-        Ok(Some(received.bytes))
+        received.fault.map_or(Ok(Some(received.bytes)), Err)
     }
 
     fn transfer(&mut self, fd: Fd, flags: i32) -> Result<Transfer, Errno> {

@@ -147,10 +147,12 @@ impl Kernel {
         }
         let bytes = match from {
             _ if length == 0 => Vec::new(),
-            End::Virtual(object) => match self.try_read(*object, length, true)? {
-                Some(bytes) => bytes,
-                None => return Ok(Err((*object, Direction::Read))),
-            },
+            End::Virtual(object) => {
+                match self.try_read(*object, length, true, |_: &[u8]| Ok(()))? {
+                    Some(bytes) => bytes,
+                    None => return Ok(Err((*object, Direction::Read))),
+                }
+            }
             End::File(end) => end.read(length)?,
         };
         if bytes.is_empty() {
@@ -167,7 +169,9 @@ impl Kernel {
             End::File(end) => self.write_to_file(end, &bytes)?,
         };
         match from {
-            End::Virtual(object) => drop(self.try_read(*object, moved, false)?),
+            End::Virtual(object) => {
+                drop(self.try_read(*object, moved, false, |_: &[u8]| Ok(()))?)
+            }
             End::File(end) => end.advance(moved, self.memory())?,
         }
         Ok(Ok(moved))

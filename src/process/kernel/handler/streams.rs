@@ -9,7 +9,7 @@ use crate::{
     objects::Object,
     pipes::PipeEnd,
     polling::{ERROR, HANG_UP, OUT},
-    streams::{CHUNK_BYTES, Direction, Eventfd, MAX_TRANSFER_BYTES},
+    streams::{CHUNK_BYTES, CopyOut, Direction, Eventfd, MAX_TRANSFER_BYTES},
     wait::{On, Outcome, SyscallResult, Wait},
 };
 
@@ -115,11 +115,9 @@ impl Kernel {
         {
             return Ok(Outcome::Return(0));
         }
-        match self.try_read(object, limit, false)? {
-            Some(bytes) => {
-                self.memory().scatter(&iovecs, &bytes)?;
-                Ok(Outcome::Return(bytes.len() as i64))
-            }
+        let memory = self.memory();
+        match self.try_read(object, limit, false, |bytes: &[u8]| memory.scatter(&iovecs, bytes))? {
+            Some(bytes) => Ok(Outcome::Return(bytes.len() as i64)),
             None => self.wait_for(object, Direction::Read, 0, 0),
         }
     }
@@ -162,35 +160,42 @@ impl Kernel {
     }
 
     /// Reads up to `limit` bytes from an object. Returns no bytes at end of file, and `None` if the read would block.
+    ///
+    /// As on Linux, a byte stream keeps what `copy_out` fails on, and a datagram, a counter or an event is lost.
     pub(super) fn try_read(
         &mut self,
         id: ObjectId,
         limit: usize,
         peeks: bool,
+        copy_out: impl CopyOut,
     ) -> Result<Option<Vec<u8>>, Errno> {
         let to_bytes = |count: u64| count.to_ne_bytes().to_vec();
-        let taken = match &mut self.objects[id].object {
-            Object::Random => return Ok(Some(self.machine.random_bytes(limit))),
-            Object::Text(text) => Some(text.read(limit)),
-            Object::Pipe(end) => end.read(limit, peeks)?,
+        let (taken, copy_out) = match &mut self.objects[id].object {
+            Object::Random => {
+                let bytes = self.machine.random_bytes(limit);
+                return copy_out(&bytes).map(|()| Some(bytes));
+            }
+            &mut Object::Socket(socket) => return self.read_socket(socket, limit, peeks, copy_out),
+            Object::Text(text) => (Some(text.read(limit, copy_out)?), None),
+            Object::Pipe(end) => (end.read(limit, peeks, copy_out)?, None),
             Object::Eventfd(_) | Object::Timerfd(_) if limit < size_of::<u64>() => {
                 return Err(Errno(libc::EINVAL));
             }
-            Object::Eventfd(eventfd) => eventfd.read().map(to_bytes),
+            Object::Eventfd(eventfd) => (eventfd.read().map(to_bytes), Some(copy_out)),
             Object::Timerfd(timer) => {
-                timer.countdown.take_expirations(self.clock.now).map(to_bytes)
+                (timer.countdown.take_expirations(self.clock.now).map(to_bytes), Some(copy_out))
             }
-            &mut Object::Socket(socket) => return self.read_socket(socket, limit, peeks),
-            &mut Object::Signalfd(set) => self.tasks.read_signalfd(set, limit)?,
-            Object::Pidfd(_) => return Err(Errno(libc::EINVAL)),
-            Object::Inotify(inotify) => inotify.lock().read(limit)?,
-            Object::Stub => None,
-            Object::Output(_) | Object::Epoll(_) => return Err(Errno(libc::EINVAL)),
+            &mut Object::Signalfd(set) => (self.tasks.read_signalfd(set, limit)?, Some(copy_out)),
+            Object::Inotify(inotify) => (inotify.lock().read(limit)?, Some(copy_out)),
+            Object::Stub => return Ok(None),
+            Object::Pidfd(_) | Object::Output(_) | Object::Epoll(_) => {
+                return Err(Errno(libc::EINVAL));
+            }
         };
-        if !peeks && taken.as_ref().is_some_and(|bytes| !bytes.is_empty()) {
-            self.tasks.needs_retry = true;
-        }
-        Ok(taken)
+        let Some(bytes) = taken else { return Ok(None) };
+        self.tasks.needs_retry |= !peeks && !bytes.is_empty();
+        copy_out.map_or(Ok(()), |copy_out| copy_out(&bytes))?;
+        Ok(Some(bytes))
     }
 
     /// Writes to an object and returns the number of bytes written; `None` if the write would block.
@@ -258,7 +263,7 @@ impl Kernel {
     /// True if the current call is a blocked write that need not try again yet, which saves copying its data.
     pub(super) fn is_still_full(&mut self, object: ObjectId) -> bool {
         self.thread().previous_wait.is_some()
-            && self.readiness(object).events & (OUT | ERROR | HANG_UP) == 0
+            && self.readiness(object, OUT).events & (OUT | ERROR | HANG_UP) == 0
     }
 
     /// Returns the error of a write, and raises `SIGPIPE` if that is `EPIPE`. `flags` are those of send(2).

@@ -8,7 +8,7 @@ use super::{
     control::Control,
     inbox::{Envelope, IpHeader, Received},
 };
-use crate::errno::Errno;
+use crate::{errno::Errno, streams::CopyOut};
 
 const DNS_PORT: u16 = 53;
 
@@ -212,22 +212,31 @@ impl Stack<'_> {
     }
 
     /// Receives a datagram or up to `limit` bytes of a stream. Returns no bytes at the end; `None` if it would block.
-    /// Unless it peeks, the caller must release the rights.
+    /// A stream keeps its bytes if `copy_out` fails. Unless it peeks, the caller must release the rights.
     pub fn try_receive(
         &mut self,
         id: SocketId,
         limit: usize,
         peeks: bool,
+        copy_out: impl CopyOut,
     ) -> Result<Option<Received>, Errno> {
         self.make_progress(id);
         let blocked_peer = self.sockets.peer_of(id).filter(|peer| !self.sockets.is_writable(*peer));
         let socket = &mut self.sockets[id];
         let received = if socket.kind == Kind::Stream {
             let by_sender = socket.options.is_set(libc::SOL_SOCKET, libc::SO_PASSCRED);
-            socket.inbox.read_stream(limit, peeks, by_sender)
+            let received = socket.inbox.peek_stream(limit, by_sender);
+            if let Some(Received { bytes, .. }) = &received {
+                copy_out(bytes)?;
+                if !peeks {
+                    socket.inbox.consume(bytes.len());
+                }
+            }
+            received
         } else {
             socket.check_error()?;
-            socket.inbox.read_datagram(limit, peeks)
+            let received = socket.inbox.read_datagram(limit, peeks);
+            received.map(|datagram| Received { fault: copy_out(&datagram.bytes).err(), ..datagram })
         };
         let Some(received) = received else {
             // After a FIN, TCP reports the end of the stream, even if an RST has followed.

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, net::IpAddr, os::fd::OwnedFd, sync::Arc};
 
 use super::address::Name;
-use crate::{abi::socket::Ucred, descriptors::ObjectId, streams::copy_front};
+use crate::{abi::socket::Ucred, descriptors::ObjectId, errno::Errno, streams::copy_front};
 
 /// What a queued message costs beyond its data, in bytes: about the size of Linux's `sk_buff`.
 const MESSAGE_OVERHEAD: usize = 768;
@@ -46,6 +46,8 @@ pub(crate) struct Received {
     /// The size of the whole datagram; for a stream, that of `bytes`.
     pub length: usize,
     pub envelope: Envelope,
+    /// Why a datagram did not reach its reader. As on Linux, it is gone even so.
+    pub fault: Option<Errno>,
 }
 
 #[derive(Default)]
@@ -107,12 +109,12 @@ impl Inbox {
             self.bytes -= length;
             self.messages.pop_front()?.envelope
         };
-        Some(Received { bytes, length, envelope })
+        Some(Received { bytes, length, envelope, fault: None })
     }
 
-    /// Reads up to `limit` bytes of a stream. Descriptors end the read (unix(7)), and so does a change of sender if the
-    /// reader asks for credentials.
-    pub fn read_stream(&mut self, limit: usize, peeks: bool, by_sender: bool) -> Option<Received> {
+    /// Returns up to `limit` bytes of a stream, and leaves them queued. Descriptors end the read (unix(7)), and so does a
+    /// change of sender if the reader asks for credentials.
+    pub fn peek_stream(&self, limit: usize, by_sender: bool) -> Option<Received> {
         let first = &self.messages.front()?.envelope;
         let mut envelope = Envelope {
             from: first.from.clone(),
@@ -120,27 +122,34 @@ impl Inbox {
             ..Envelope::default()
         };
         let mut bytes = Vec::new();
-        for message in &mut self.messages {
+        for message in &self.messages {
             let length = message.bytes.len().min(limit - bytes.len());
             if length == 0 || by_sender && message.envelope.credentials != envelope.credentials {
                 break;
             }
             copy_front(&message.bytes, length, &mut bytes);
-            if peeks {
-                envelope.rights = message.envelope.rights.clone();
-            } else {
-                envelope.rights = std::mem::take(&mut message.envelope.rights);
-                message.bytes.drain(..length);
-                self.bytes -= length;
-            }
-            if !envelope.rights.is_empty() {
+            if !message.envelope.rights.is_empty() {
+                envelope.rights.clone_from(&message.envelope.rights);
                 break;
             }
         }
-        while self.messages.front().is_some_and(|message| message.bytes.is_empty()) {
-            self.messages.pop_front();
+        Some(Received { length: bytes.len(), bytes, envelope, fault: None })
+    }
+
+    /// Removes the bytes that [`Self::peek_stream`] has returned. Their descriptors now belong to its caller.
+    pub fn consume(&mut self, mut length: usize) {
+        self.bytes -= length;
+        while length > 0
+            && let Some(message) = self.messages.front_mut()
+        {
+            let taken = message.bytes.len().min(length);
+            length -= taken;
+            message.bytes.drain(..taken);
+            message.envelope.rights.clear();
+            if message.bytes.is_empty() {
+                self.messages.pop_front();
+            }
         }
-        Some(Received { length: bytes.len(), bytes, envelope })
     }
 
     /// Removes the byte of a stream that arrived last, unless descriptors came with it.

@@ -33,7 +33,7 @@ pub(crate) enum Progress {
     Complete(usize),
     /// The caller waits for more, if it may.
     Partial(usize),
-    /// A message was taken, but could not be copied.
+    /// A datagram was taken, but could not be copied.
     Failed(Errno),
 }
 
@@ -104,16 +104,22 @@ impl Stack<'_> {
                 // The next call reports the error.
                 return Ok(Delivered::nothing(Progress::Complete(done)));
             }
-            let received = self.try_receive(id, total.saturating_sub(done), peeks)?;
-            let Some(Received { bytes, length, envelope }) = received else {
+            let copy_out = |bytes: &[u8]| {
+                if discards { Ok(()) } else { memory.scatter(&without_first(iovecs, done), bytes) }
+            };
+            let received = match self.try_receive(id, total.saturating_sub(done), peeks, copy_out) {
+                Err(Errno(libc::EFAULT)) if done > 0 => {
+                    return Ok(Delivered::nothing(Progress::Complete(done)));
+                }
+                received => received?,
+            };
+            let Some(Received { bytes, length, envelope, fault }) = received else {
                 return Ok(Delivered::nothing(Progress::Partial(done)));
             };
-            let rest = without_first(iovecs, done);
-            let copied = if discards { Ok(()) } else { memory.scatter(&rest, &bytes) };
             done += if asks_length { length } else { bytes.len() };
             let is_last = bytes.is_empty() || !envelope.rights.is_empty();
-            let progress = match copied {
-                Err(error) => Progress::Failed(error),
+            let progress = match fault {
+                Some(error) => Progress::Failed(error),
                 _ if !waits_for_all || is_last || done >= total => Progress::Complete(done),
                 _ if peeks && self.sockets[id].is_read_shut => Progress::Complete(done),
                 _ if peeks => Progress::Partial(done),

@@ -95,8 +95,7 @@ impl Stack<'_> {
         let mut bytes = read[known..].to_vec();
         if socket.looks_ahead && read.len() >= PIECE_BYTES && socket.inbox.bytes() > socket.reported
         {
-            let unread =
-                socket.inbox.read_stream(usize::MAX, true, false).unwrap_or_default().bytes;
+            let unread = socket.inbox.peek_stream(usize::MAX, false).unwrap_or_default().bytes;
             bytes.extend(&unread[std::mem::replace(&mut socket.reported, unread.len())..]);
         }
         if !bytes.is_empty() || read.is_empty() {
