@@ -243,16 +243,7 @@ impl Site<'_> {
                 self.at(Basic::Crash, own, RESTART).into_iter().chain(reset).collect()
             }
             Fault::FullDisk if self.point.is_write => self.at(Basic::FullDisk, own, self.lasts),
-            Fault::Clock if plan.has_programs() => {
-                // A trial begins at midnight, and a proposed contract masks no date. So the clock jumps ahead before it jumps back.
-                let mut steps = self.at(Basic::Skew, own, self.lasts);
-                for step in &mut steps {
-                    if let Action::Skew { by_ms, .. } = &mut step.action {
-                        *by_ms = -*by_ms;
-                    }
-                }
-                steps
-            }
+            Fault::Clock if plan.has_programs() => self.at(Basic::Skew, own, self.lasts),
             Fault::Terminate => self.at(Basic::Stop, own, RESTART),
             // A member loses unsynced work only once it has committed it.
             Fault::PowerLoss

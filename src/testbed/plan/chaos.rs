@@ -108,7 +108,7 @@ pub enum ChaosFault {
     FailingDisk,
     /// Fills the disk of a real program.
     FullDisk,
-    /// Moves the machine's wall clock back by a minute, and corrects it later.
+    /// Moves the machine's wall clock ahead by a minute, and back again later.
     Skew,
     /// Suspends the process, and later cuts the power and restarts it. Its peers get no error until they send again.
     Freeze,
@@ -316,9 +316,10 @@ impl ChaosFault {
                 vec![(now, Action::Reset { links: Links::Of(same) })],
             ),
             FullDisk => (Action::FullDisk { node, lasts: Some(lasts) }, Vec::new()),
+            // A trial begins at midnight, so going back first would change the date, which no proposed contract masks.
             Skew => (
-                Action::Skew { node, by_ms: -60_000 },
-                vec![(lasts, Action::Skew { node: same, by_ms: 60_000 })],
+                Action::Skew { node, by_ms: 60_000 },
+                vec![(lasts, Action::Skew { node: same, by_ms: -60_000 })],
             ),
             Freeze => (
                 Action::Pause { node, lasts: None },
