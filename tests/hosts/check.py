@@ -33,6 +33,9 @@ def trials(*arguments):
     judged = [it for it in lines if it["type"] == "verdict" and it["prominent"]]
     digests = [it["digest"] for it in lines if it["type"] == "run-finished"]
     assert judged and digests, "nothing was judged"
+    are_random = ROW.endswith("docker") and not arguments[0].startswith("simulated/")
+    reported = {it.get("random-addresses", False) for it in lines if it["type"] == "run-finished"}
+    assert reported == {are_random}, f"random-addresses is {reported}"
     return {"verdicts": sorted(f"{it['guarantee']} of {it['of']}: {it['verdict']}" for it in judged), "digests": digests}
 
 

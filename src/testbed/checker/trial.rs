@@ -30,6 +30,8 @@ pub struct Trial {
     pub coverage_points: CoveragePoints,
     /// The coverage goals that the trial reached.
     pub reached: SortedSet<CoverageGoal>,
+    /// True if the host randomised the addresses of its real programs, so that its seed may not repeat it exactly.
+    pub has_random_addresses: bool,
     pub end: TrialEnd,
 }
 

@@ -7,6 +7,7 @@
 //! added without a new version, but existing ones never change their meaning.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Not;
 
 use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 use retrial_history::TrialEvent;
@@ -98,11 +99,14 @@ enum What<'a> {
         events: usize,
         virtual_time: u64,
         digest: String,
-        /// The command that runs the trial again. It gives the same trace unless there are `escapes`.
+        /// The command that runs the trial again. It gives the same trace unless there are `escapes` or `random-addresses`.
         reproduce: String,
         /// Why the trial cannot be repeated exactly. Absent if it can.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         escapes: BTreeSet<String>,
+        /// True if the host randomised the addresses of real programs, so that the seed may give another trace. Absent if not.
+        #[serde(default, skip_serializing_if = "Not::not")]
+        random_addresses: bool,
         /// The system calls that failed because they are not simulated. Absent if there were none.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         unsupported: BTreeSet<String>,
@@ -233,7 +237,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
     if let TrialEnd::SetupFailed { client, what, output } = &trial.end {
         lines.push(What::SetupFailed { client, what, output });
     }
-    let Notices { escapes, unsupported, stuck } = Notices::of(trial);
+    let Notices { escapes, random_addresses, unsupported, stuck } = Notices::of(trial);
     lines.push(What::RunFinished {
         passed: as_expected(trial),
         finding: summarise(report).join(" "),
@@ -246,6 +250,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
         digest: trial.digest(),
         reproduce: origin.reproduce(variant, trial.seed),
         escapes,
+        random_addresses,
         unsupported,
         stuck,
     });

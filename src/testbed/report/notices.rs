@@ -1,7 +1,7 @@
-//! What every report of a trial must mention, whatever its format: escapes, system calls that are not simulated, and
-//! programs that are stuck.
+//! What every report of a trial must mention, whatever its format: escapes, random addresses, system calls that are not
+//! simulated, and programs that are stuck.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::Not};
 
 use retrial_checker::Trial;
 use retrial_history::ProgramEvent;
@@ -11,12 +11,18 @@ use crate::sentence::sentence;
 /// The most notices of each kind that are kept of a sweep or a hunt.
 const MAX_NOTICES: usize = 10;
 
+const RANDOM_ADDRESSES: &str =
+    "its seed may not repeat it exactly: this host gives programs random addresses";
+
 /// The limits of the simulation that one or more trials met.
 #[derive(Clone, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Notices {
     /// Why the trials cannot be repeated exactly.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub escapes: BTreeSet<String>,
+    /// True if the host randomised the addresses of real programs. Unlike an escape, that need not change a trial.
+    #[serde(default, rename = "random-addresses", skip_serializing_if = "Not::not")]
+    pub random_addresses: bool,
     /// The system calls that failed because they are not simulated.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unsupported: BTreeSet<String>,
@@ -28,7 +34,8 @@ pub struct Notices {
 impl Notices {
     /// Returns those of one trial.
     pub fn of(trial: &Trial) -> Notices {
-        let mut notices = Notices::default();
+        let mut notices =
+            Notices { random_addresses: trial.has_random_addresses, ..Notices::default() };
         if trial.plan.run.real_time {
             notices.escapes.insert("it ran in real time".to_owned());
         }
@@ -47,20 +54,22 @@ impl Notices {
     /// Adds those of other trials. The order of merges does not matter.
     pub fn merge(&mut self, other: Notices) {
         other.escapes.into_iter().for_each(|text| keep(&mut self.escapes, text));
+        self.random_addresses |= other.random_addresses;
         other.unsupported.into_iter().for_each(|text| keep(&mut self.unsupported, text));
         other.stuck.into_iter().for_each(|text| keep(&mut self.stuck, text));
     }
 
     /// True if there are none.
     pub fn is_empty(&self) -> bool {
-        self.escapes.is_empty() && self.unsupported.is_empty() && self.stuck.is_empty()
+        *self == Notices::default()
     }
 
     /// Returns a sentence for each.
     pub fn sentences(&self) -> impl Iterator<Item = String> {
         let escapes =
             self.escapes.iter().map(|why| format!("it cannot be repeated exactly: {why}"));
-        escapes.chain(self.unsupported.iter().chain(&self.stuck).cloned())
+        let addresses = self.random_addresses.then(|| RANDOM_ADDRESSES.to_owned());
+        escapes.chain(addresses).chain(self.unsupported.iter().chain(&self.stuck).cloned())
     }
 
     /// Returns the sentences as lines that begin with `prefix`.

@@ -42,6 +42,17 @@ fn a_run_is_json_lines_of_one_shape() {
 }
 
 #[test]
+fn random_addresses_are_a_part_of_the_result() {
+    let mut trial = sample::lesson();
+    trial.has_random_addresses = true;
+    assert!(run_lines(&report(&trial), &origin()).contains(r#""random-addresses":true"#));
+    let mut tally = Tally::new(Arc::clone(&trial.plan), None);
+    tally.add_report(&report(&trial));
+    tally.add_report(&report(&sample::lesson()));
+    assert!(tally.notices.lines("").contains("random addresses"));
+}
+
+#[test]
 fn a_trace_shows_every_event() {
     let trial = sample::lesson();
     let trace = write_trace(&trial, &origin());

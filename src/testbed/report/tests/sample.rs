@@ -100,6 +100,7 @@ pub(crate) fn trial(plan: Plan, lines: &str) -> Trial {
         virtual_time: Duration::from_millis(9300),
         coverage_points: Default::default(),
         reached: Default::default(),
+        has_random_addresses: false,
         end: TrialEnd::Finished,
         history,
     }

@@ -10,6 +10,7 @@ use std::{
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
 use retrial_env::WallTime;
 use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder, Setup};
+use retrial_kernel::Repeatability;
 use retrial_machines::{StartCaches, Tuning, real_time};
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
@@ -258,8 +259,16 @@ fn run_here(
         history,
         coverage_points: coverage,
         reached,
+        has_random_addresses: has_random_addresses(plan),
     };
     (trial, named(&driven.kept), driven.observations)
+}
+
+/// In real time nothing repeats anyway, and the host is not examined.
+fn has_random_addresses(plan: &Plan) -> bool {
+    !plan.run.real_time
+        && (plan.has_programs() || plan.run.apache_kafka.is_some())
+        && matches!(retrial_kernel::check_host(), Ok(Repeatability::RandomAddresses))
 }
 
 /// Runs the trial without its faults if an expectation refers to that, and records its final states.
