@@ -1,5 +1,7 @@
 //! `retrial run`: reports one scenario in full, or summarises several scenarios or seeds.
 
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -94,6 +96,7 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         Ok(loaded) => loaded,
         Err(problems) => return Ok(Err(problems)),
     };
+    set_exercises_apart(&mut loaded, &args.paths, streams)?;
     loaded.iter_mut().for_each(|it| it.origin.env = streams.consent.given.names());
     let mut cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
     cases.iter_mut().try_for_each(|case| streams.consent.admit(&mut case.plan))?;
@@ -118,6 +121,26 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         outputs::clear(file, outputs::Kind::Page).context("failed to write the page")?;
     }
     Ok(Ok((loaded, cases)))
+}
+
+/// Leaves out the games that come with Retrial, unless they are named. They fail until a copy of them is solved.
+fn set_exercises_apart(
+    loaded: &mut Vec<Loaded>,
+    named: &[PathBuf],
+    streams: &mut Streams,
+) -> io::Result<()> {
+    let is_exercise = |one: &mut Loaded| {
+        let file = Path::new(&one.origin.file);
+        one.scenario.game.is_some()
+            && lessons::is_name(file)
+            && !named.iter().any(|path| path == file)
+    };
+    loaded.extract_if(.., is_exercise).try_for_each(|Loaded { origin, .. }| {
+        let name = origin.file;
+        streams.eprint(&format!(
+            "note: {name} is an exercise, and is not run. Solve it with `retrial play {name}`\n"
+        ))
+    })
 }
 
 /// Prepares a release of Apache Kafka, downloading it if necessary, and returns the override that selects it in a plan.

@@ -1,6 +1,6 @@
 //! The lessons that come with the binary. Tests run in the crate's directory, which has no `scenarios`.
 
-use super::super::scenarios;
+use super::super::{Exit, scenarios};
 use super::commands::{assert_has, output_of, retrial, text_of};
 
 #[test]
@@ -24,6 +24,15 @@ fn a_lesson_runs_by_its_name_or_number_and_by_the_printed_command() {
     assert_has(&retrial(&["play", "30", "--terminal"]).1, &["0 of 5 changes"]);
     let (_, _, err) = retrial(&["run", "scenarios/lessons/05-segments.scenario.toml"]);
     assert_has(&err, &["is named 05-segments"]);
+}
+
+#[test]
+fn all_lessons_pass_and_the_exercise_runs_only_if_it_is_named() {
+    let (exit, out, err) = retrial(&["run", "lessons", "--variant=base"]);
+    assert_eq!(exit, Exit::AsExpected, "{out}{err}");
+    assert_has(&out, &["01-a-topic-is-a-few-logs", "31-a-queue"]);
+    assert_has(&err, &["30-make-it-survive is an exercise"]);
+    assert_eq!(retrial(&["run", "30-make-it-survive"]).2, "");
 }
 
 #[test]
