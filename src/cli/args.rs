@@ -113,6 +113,13 @@ pub(super) enum Subcommands {
     Man(Man),
 }
 
+// The headings of `retrial check --help`.
+const INPUT: &str = "Input";
+const SURROUNDINGS: &str = "Services and data";
+const REQUIREMENTS: &str = "Requirements";
+const SEARCH: &str = "Search";
+const RESULTS: &str = "Results";
+
 #[derive(clap::Args, Debug)]
 pub(super) struct Check {
     /// A scenario file
@@ -124,67 +131,67 @@ pub(super) struct Check {
     pub program: Vec<String>,
 
     /// A file of sample records, as `kcat -C -J` prints them. Their ids are varied, unless {i} or {uuid} stands for them
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = INPUT)]
     pub records: Vec<PathBuf>,
 
     /// A sample of only a record's value, or a file that has one
-    #[arg(long, value_name = "FILE|TEXT", conflicts_with = "records")]
+    #[arg(long, value_name = "FILE|TEXT", conflicts_with = "records", help_heading = INPUT)]
     pub value: Option<String>,
 
     /// Encode the samples, which are JSON, with this schema: order.avsc, or orders=shop.proto#Order. One with a topic is also in the Schema Registry
-    #[arg(long, value_name = "[TOPIC=]FILE")]
+    #[arg(long, value_name = "[TOPIC=]FILE", help_heading = INPUT)]
     pub schema: Vec<String>,
 
     /// Encode their keys as int or long, or with a schema
-    #[arg(long, value_name = "[TOPIC=]FORMAT")]
+    #[arg(long, value_name = "[TOPIC=]FORMAT", help_heading = INPUT)]
     pub key_format: Vec<String>,
 
     /// A sample request, for a web service that produces: 'POST http://localhost:8000/orders {"id": "order-1"}'
-    #[arg(long, value_name = "REQUEST", conflicts_with_all = ["records", "value", "topic", "line"])]
+    #[arg(long, value_name = "REQUEST", conflicts_with_all = ["records", "value", "topic", "line"], help_heading = INPUT)]
     pub request: Option<retrial_check::Request>,
 
     /// A header of that request
-    #[arg(long, value_name = "NAME:VALUE", requires = "request", value_parser = header)]
+    #[arg(long, value_name = "NAME:VALUE", requires = "request", value_parser = header, help_heading = INPUT)]
     pub header: Vec<(String, String)>,
 
     /// Set what an HTTP service responds: http://payments=201, or 'GET http://crm/users/{id}=200 {"name": "Ada"}'
-    #[arg(long, value_name = "URL=RESPONSE")]
+    #[arg(long, value_name = "URL=RESPONSE", help_heading = SURROUNDINGS)]
     pub respond: Vec<retrial_check::Response>,
 
     /// A shell command that prepares the data once for all trials, such as "python manage.py migrate"
-    #[arg(long, value_name = "COMMAND")]
+    #[arg(long, value_name = "COMMAND", help_heading = SURROUNDINGS)]
     pub setup: Vec<String>,
 
     /// A directory of SQL migrations, or an SQL file with a schema or with seed data [default: the project's, if a table is missing]
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help_heading = SURROUNDINGS)]
     pub migrations: Vec<String>,
 
     /// Take environment variables and init scripts from this Compose file, or from `none` [default: the project's]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = SURROUNDINGS)]
     pub compose: Option<PathBuf>,
 
     /// The program's service in that file [default: the one that is built from the current directory]. Without PROGRAM, each of the services to check together [default: all that --compose builds]
-    #[arg(long, value_name = "NAME[=COMMAND]")]
+    #[arg(long, value_name = "NAME[=COMMAND]", help_heading = SURROUNDINGS)]
     pub service: Vec<retrial_check::Selection>,
 
     /// Read environment variables of the program from this file
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = SURROUNDINGS)]
     pub env_file: Vec<PathBuf>,
 
     /// Send records only to this topic [default: all that the program reads, except retry topics]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = INPUT)]
     pub topic: Option<String>,
 
     /// The printed line that shows finished work, such as "charged {record}". Of several services, it is for those that only print
-    #[arg(long, value_name = "PATTERN")]
+    #[arg(long, value_name = "PATTERN", help_heading = REQUIREMENTS)]
     pub line: Option<String>,
 
     /// Check nothing, and write what was discovered to this scenario file, with a proposed contract
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "junit", "html", "out", "overrides"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "junit", "html", "out", "overrides"], help_heading = REQUIREMENTS)]
     pub write: Option<PathBuf>,
 
     /// Check nothing, and update the contract in the scenario file to what the program does now
-    #[arg(long, requires = "file", conflicts_with_all = ["program", "json", "junit", "html", "out", "overrides", "variant"])]
+    #[arg(long, requires = "file", conflicts_with_all = ["program", "json", "junit", "html", "out", "overrides", "variant"], help_heading = REQUIREMENTS)]
     pub update: bool,
 
     /// Use this variant of the file
@@ -196,55 +203,55 @@ pub(super) struct Check {
     pub overrides: Vec<String>,
 
     /// Also fail on duplicates (exactly-once), or on reordered keys (ordered)
-    #[arg(long, value_name = "SEMANTICS", value_delimiter = ',')]
+    #[arg(long, value_name = "SEMANTICS", value_delimiter = ',', help_heading = REQUIREMENTS)]
     pub expect: Vec<Semantics>,
 
     /// Set what is required of an output: best-effort, at-least-once or exactly-once. In its name, * stands for any text
-    #[arg(long, value_name = "NAME=LEVEL", value_parser = output)]
+    #[arg(long, value_name = "NAME=LEVEL", value_parser = output, help_heading = REQUIREMENTS)]
     pub output: Vec<(String, Option<Level>)>,
 
     /// Use this value for the record that the program cannot parse, and fail if the program stops at it or at a null key or value
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", help_heading = REQUIREMENTS)]
     pub malformed: Option<String>,
 
     /// Inject only these faults, by their names in the report: kill,reset
-    #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', help_heading = SEARCH)]
     pub only: Vec<Fault>,
 
     /// Leave out these faults, because they cannot happen to this program
-    #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', help_heading = SEARCH)]
     pub skip: Vec<Fault>,
 
     /// Go on with further seeds and combinations until the search has taken this wall-clock time, such as 10m
-    #[arg(long = "for", value_name = "TIME")]
+    #[arg(long = "for", value_name = "TIME", help_heading = SEARCH)]
     pub time: Option<Span>,
 
     /// Stop after this wall-clock time, such as 5m, and report what has been tried
-    #[arg(long, value_name = "TIME", conflicts_with_all = ["write", "update"])]
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["write", "update"], help_heading = SEARCH)]
     pub budget: Option<Span>,
 
     /// Pass when the budget is spent, if all claims have held under at least this percentage of the faults
-    #[arg(long, value_name = "PERCENT", requires = "budget", value_parser = clap::value_parser!(u8).range(1..=100))]
+    #[arg(long, value_name = "PERCENT", requires = "budget", value_parser = clap::value_parser!(u8).range(1..=100), help_heading = SEARCH)]
     pub min_coverage: Option<u8>,
 
     /// The most pairs of faults to try
-    #[arg(long, value_name = "N", default_value_t = 12)]
+    #[arg(long, value_name = "N", default_value_t = 12, help_heading = SEARCH)]
     pub pairs: usize,
 
     /// Stop at the first finding that fails the command
-    #[arg(long)]
+    #[arg(long, help_heading = SEARCH)]
     pub fail_fast: bool,
 
     /// Use this seed, for other timings
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = seed)]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = seed, help_heading = SEARCH)]
     pub seed: Option<u64>,
 
     /// Run shard K of N of the faults, to split a check across machines. K counts from 0
-    #[arg(long, value_name = "K/N", default_value = "0/1")]
+    #[arg(long, value_name = "K/N", default_value = "0/1", help_heading = SEARCH)]
     pub shard: Shard,
 
     /// Run nothing, and merge the report.json of every shard into one report and one exit code
-    #[arg(long, value_name = "REPORT", num_args = 1.., conflicts_with_all = ["file", "program", "shard", "write", "update", "budget", "expect", "only", "skip", "output", "overrides"])]
+    #[arg(long, value_name = "REPORT", num_args = 1.., conflicts_with_all = ["file", "program", "shard", "write", "update", "budget", "expect", "only", "skip", "output", "overrides"], help_heading = SEARCH)]
     pub merge: Vec<PathBuf>,
 
     /// Allow a scenario that uses the Apache Kafka in this directory
@@ -252,23 +259,23 @@ pub(super) struct Check {
     pub kafka: Option<String>,
 
     /// Number of trials to run in parallel [default: one per core]
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs, help_heading = SEARCH)]
     pub jobs: Option<NonZeroUsize>,
 
     /// Print a line of JSON instead of text
-    #[arg(long)]
+    #[arg(long, help_heading = RESULTS)]
     pub json: bool,
 
     /// The directory for the reports and for a scenario of each finding [default: retrial-out/NAME, unless the check passes]
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help_heading = RESULTS)]
     pub out: Option<PathBuf>,
 
     /// Also write the results to this file as JUnit XML, with one test case for each claim
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = RESULTS)]
     pub junit: Option<PathBuf>,
 
     /// Also write the results to this file as an interactive HTML page
-    #[arg(long, value_name = "PAGE")]
+    #[arg(long, value_name = "PAGE", help_heading = RESULTS)]
     pub html: Option<PathBuf>,
 }
 
