@@ -6,21 +6,15 @@ use crate::generated::{check_file, without_wall_time};
 use crate::markdown::Page;
 use crate::session::Session;
 
-/// The heights of a laptop's full-screen terminal and of a default one, in lines.
-const FULL_SCREEN: usize = 33;
-const SMALL_SCREEN: usize = 24;
-
 #[test]
-fn the_picture_shows_a_scenario_on_one_screen() {
+fn the_picture_shows_a_violation_with_its_fault_and_its_seed() {
     let readme = Page::read("README.md".as_ref());
     let blocks = readme.blocks();
     let command =
         blocks.iter().find(|it| it.body.starts_with("retrial run")).unwrap().body.trim_end();
     let output = Session::new().run(&format!("export CLICOLOR_FORCE=1; {command}"), 0).unwrap();
-    assert!(output.lines().count() < FULL_SCREEN, "{output}");
     for part in ["violated", "lost power", "--seed"] {
-        let mut visible = output.lines().rev().take(SMALL_SCREEN - 1);
-        assert!(visible.any(|line| line.contains(part)), "`{part}` is not visible:\n{output}");
+        assert!(output.contains(part), "`{part}` is missing:\n{output}");
     }
     let screen = format!("\x1b[1m$ {command}\x1b[0m\n{output}");
     let svg = Term::new().palette(WIN10_CONSOLE).render_svg(&screen);

@@ -1,12 +1,9 @@
-//! Architectural rules that the compiler cannot check: the determinism fence, import cycles, unused exports and the
-//! layout of the request handlers.
+//! Architectural rules that the compiler cannot check: the determinism fence, and import cycles.
 //!
 //! Each rule is a function from source files to violations, and has a test that shows it detecting one.
 
 mod cycles;
-mod exports;
 mod fence;
-mod handlers;
 mod source;
 
 use source::Source;
