@@ -43,6 +43,10 @@ fn sources(directory: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
+fn is_scenario(file: &Path) -> bool {
+    file.to_string_lossy().ends_with(".scenario.toml")
+}
+
 /// Returns the search path with the example's own Python first.
 fn search_path(directory: &Path) -> String {
     format!("{}:{}", directory.join("venv/bin").display(), env::var("PATH").unwrap_or_default())
@@ -68,9 +72,8 @@ fn prepare(home: &Path, example: &Example) -> Result<PathBuf, String> {
     let home = home.join(&example.directory);
     let mut files = Vec::new();
     sources(&home, &mut files);
-    let is_scenario = |file: &&Path| file.to_string_lossy().ends_with(".scenario.toml");
     let (scenarios, programs): (Vec<&Path>, Vec<&Path>) =
-        files.iter().map(PathBuf::as_path).partition(is_scenario);
+        files.iter().map(PathBuf::as_path).partition(|file| is_scenario(file));
     let directory = prepared(&format!("example-{}", example.directory), &programs, |directory| {
         copy(&home, &programs, directory).map_err(|error| error.to_string())?;
         if example.command.starts_with("pip ") {
@@ -88,15 +91,15 @@ fn prepare(home: &Path, example: &Example) -> Result<PathBuf, String> {
 }
 
 #[test]
-fn the_readme_lists_every_directory_of_examples() {
+fn the_readme_lists_every_directory_with_a_scenario() {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
     let mut listed: Vec<_> = examples(&home).iter().map(|row| home.join(&row.directory)).collect();
     let entries = fs::read_dir(&home).unwrap().map(|entry| entry.unwrap().path());
-    // The project's README runs the first, and the second runs itself.
-    let is_unlisted =
-        |path: &Path| ["billing-service", "cargo-test"].iter().any(|it| path.ends_with(it));
+    let has_scenario = |directory: &PathBuf| {
+        fs::read_dir(directory).unwrap().any(|entry| is_scenario(&entry.unwrap().path()))
+    };
     let mut directories: Vec<_> =
-        entries.filter(|path| path.is_dir() && !is_unlisted(path)).collect();
+        entries.filter(|path| path.is_dir()).filter(has_scenario).collect();
     listed.sort();
     directories.sort();
     assert_eq!(listed, directories);
