@@ -420,3 +420,16 @@ fn an_incident_that_violates_several_guarantees_has_its_evidence_once() {
         assert!(out.find("expected holds").unwrap() < out.find("because  ").unwrap(), "{out}");
     }
 }
+
+#[test]
+fn the_quickstart_has_verdicts_on_loss_duplicates_and_order() {
+    let file = "../../examples/quickstart.scenario.toml";
+    let json = output_of(&["check", file, "--only=kill", "--pairs=0", "--json"]);
+    let report: serde_json::Value = serde_json::from_str(&json).unwrap();
+    let claims = report["claims"].as_array().unwrap();
+    let status = |symptom: &str| {
+        let claim = claims.iter().find(|one| one["of"] == "billing" && one["symptom"] == symptom);
+        claim.unwrap()["status"].as_str().unwrap()
+    };
+    assert_eq!(["loss", "duplicate", "reorder"].map(status), ["holds", "violated", "holds"]);
+}
