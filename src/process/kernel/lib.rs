@@ -46,7 +46,7 @@
 //! | 2 | `strace`, `dependencies` | describes calls and loaded files, for traces; records the host's files that a run uses |
 //! | 3 | `kernel` | `Kernel`, and the start of a program |
 //! | 4 | `handler` | the dispatch table, and a file of handlers for each area |
-//! | 5 | `scheduler`, `noop` | the run loop; calls without side effects, which a process handles on its fast path |
+//! | 5 | `scheduler`, `noop` | the run loop, and the stacks of a program; calls without side effects, which a process handles on its fast path |
 //! | 5 | `run`, `unsupported`, `meter` | the entry point on Linux; the stub for other platforms; the overhead of supervision |
 
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux records them"))]
@@ -131,7 +131,8 @@ pub use dependencies::Dependencies;
 pub use dns::Hosts;
 pub use machine_files::{backdate, copy_tree, remove_tree};
 pub use program::{
-    FileCall, FileChange, FileObserver, FileWrites, Files, HostError, MachineFiles, Observer,
-    Output, OutputLimit, Program, Repeatability, Termination, Timer, Writer,
+    DumpedThread, FileCall, FileChange, FileObserver, FileWrites, Files, HostError, MachineFiles,
+    Observer, Output, OutputLimit, Program, Repeatability, Runtime, StackDump, Termination, Timer,
+    Writer,
 };
 pub use reaper::{Reaper, host_command};

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use retrial_env::{Address, Stream};
+use retrial_env::{Address, BoxFuture, Stream};
 
 use crate::MachineDisk;
 
@@ -195,6 +195,46 @@ pub trait FileObserver: Send + Sync {
     fn on_turn(&self, files: &dyn Files, thread: i32, call: FileCall);
 }
 
+/// What runs the code of a process.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub enum Runtime {
+    Python,
+    Jvm,
+    Go,
+    Node,
+    /// Any other.
+    Native,
+}
+
+/// The stacks of one process.
+#[derive(Clone, Debug)]
+pub struct StackDump {
+    /// It decides the format of the text.
+    pub runtime: Runtime,
+    /// What the runtime has printed, or gdb for native code, or else why nothing has. It is empty for Node.js.
+    pub text: Result<String, String>,
+    /// Its threads.
+    pub threads: Vec<DumpedThread>,
+    /// The machine paths of [`MachineFiles::source`] and of its parents, nearest first.
+    pub directories: Vec<PathBuf>,
+}
+
+/// A thread in a [`StackDump`], with each of the ids by which runtimes name it.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct DumpedThread {
+    /// Its virtual thread id.
+    pub id: i32,
+    /// Its thread id on the host.
+    pub host_id: i32,
+    /// Its `clear_child_tid` address (set_tid_address(2)).
+    pub tid_address: u64,
+    /// True if the inspection became due during its system call.
+    pub is_caller: bool,
+    /// True if it waits on a futex.
+    pub is_parked: bool,
+}
+
 /// Observes a program's I/O. Each method is called synchronously, when the event happens.
 pub trait Observer: Send + Sync {
     /// False once the machine has stopped. The program is then never resumed.
@@ -286,6 +326,15 @@ pub trait Observer: Send + Sync {
 
     /// The program loaded a binary, a library or a file of its working directory, whose content has this hash.
     fn on_load(&self, _path: &str, _hash: u64) {}
+
+    /// Returns a future that completes when the program is to be asked for its stacks. It does not run on after that. Asked
+    /// once, when the program starts.
+    fn inspection_signal(&self) -> Option<BoxFuture<'static, ()>> {
+        None
+    }
+
+    /// These are the stacks of the process in whose system call that future has completed, or else of all processes.
+    fn on_stacks(&self, _dumps: Vec<StackDump>) {}
 
     /// The program escaped the simulation, so the run may not be reproducible. `how` completes a sentence whose subject
     /// is the program.

@@ -12,11 +12,18 @@ pub(crate) struct Reporter {
     /// The unsupported calls that have been reported.
     reported: BTreeSet<String>,
     printed: OutputLimit,
+    /// Once it is set, output goes here and not to the observer.
+    pub captured: Option<Vec<u8>>,
 }
 
 impl Reporter {
     pub fn new(observer: Arc<dyn Observer>) -> Self {
-        Reporter { observer, reported: BTreeSet::new(), printed: OutputLimit::default() }
+        Reporter {
+            observer,
+            reported: BTreeSet::new(),
+            printed: OutputLimit::default(),
+            captured: None,
+        }
     }
 
     /// Reports, once, that Linux has this call or operation and the simulation does not. Returns the error.
@@ -31,6 +38,9 @@ impl Reporter {
     /// Forwards output of the current thread.
     pub fn print(&mut self, tasks: &Tasks, output: Output, bytes: &[u8]) {
         self.printed.add(bytes);
+        if let Some(captured) = &mut self.captured {
+            return captured.extend(bytes);
+        }
         let by =
             Writer { process: tasks.process().virtual_pid, thread: tasks.thread().virtual_tid };
         self.observer.on_output(by, output, bytes);

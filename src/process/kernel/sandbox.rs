@@ -380,6 +380,11 @@ impl Sandbox {
         self.layout.source_path(path)
     }
 
+    /// Returns the machine paths of the program's source directory and of its parents, nearest first.
+    pub fn project_directories() -> Vec<PathBuf> {
+        [WORKDIR].into_iter().chain(ANCESTORS).map(PathBuf::from).collect()
+    }
+
     /// True if the working directory is an overlay, and this path is below it. The directory itself is always the
     /// machine's own.
     pub fn is_in_overlay(&self, path: &Path) -> bool {

@@ -1,5 +1,7 @@
 //! The run loop: waits for the end of a turn, has its call handled, and picks the thread that runs next.
 
+mod inspect;
+
 use std::{
     future::Future,
     io,
@@ -10,7 +12,7 @@ use std::{
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
 use retrial_env::BoxFuture;
-use retrial_trap::{ExitStatus, MAX_CLOCK_SPIN, Notification, Syscall};
+use retrial_trap::{ExitStatus, MAX_CLOCK_SPIN, Notification, Pid, Syscall};
 
 use crate::{
     Termination,
@@ -30,6 +32,15 @@ use crate::{
 /// The size of the working directory is checked once in this many calls.
 const CALLS_BETWEEN_SIZE_CHECKS: u64 = 200_000;
 
+/// The progress of [`crate::Observer::inspection_signal`].
+enum Inspection {
+    Unwanted,
+    Awaited(BoxFuture<'static, ()>),
+    /// With the thread in whose call it became due, if any.
+    Due(Option<Pid>),
+    Done,
+}
+
 /// Runs a program. As a future, it completes when the program exits.
 pub(crate) struct Scheduler {
     kernel: Kernel,
@@ -39,6 +50,7 @@ pub(crate) struct Scheduler {
     pause: Option<BoxFuture<'static, ()>>,
     shutdown_signal: Option<BoxFuture<'static, ()>>,
     is_shutting_down: bool,
+    inspection: Inspection,
     exit: Option<ExitStatus>,
     /// `None` unless the observer traces the program.
     strace: Option<Strace>,
@@ -56,6 +68,11 @@ impl Scheduler {
             pause: None,
             shutdown_signal: Some(shutdown_signal),
             is_shutting_down: false,
+            inspection: kernel
+                .reporter
+                .observer
+                .inspection_signal()
+                .map_or(Inspection::Unwanted, Inspection::Awaited),
             exit: None,
             strace: kernel
                 .reporter
@@ -80,7 +97,14 @@ impl Scheduler {
                 // The machine has stopped and will drop this future shortly.
                 return Ok(Poll::Pending);
             }
+            self.poll_inspection(None);
             self.handle_new_calls();
+            if let Inspection::Due(caller) = self.inspection {
+                self.inspection = Inspection::Done;
+                let dumps = self.inspect(caller);
+                self.kernel.reporter.observer.on_stacks(dumps);
+                return Ok(Poll::Pending);
+            }
             self.kernel.observe_files(|it| it.show_write(writer));
             if let Some(excess) = self.kernel.reporter.excess() {
                 return Err(Stop::Limit(excess));
@@ -242,7 +266,17 @@ impl Scheduler {
                 self.kernel.tasks.current = index;
                 self.trace(&call);
                 self.kernel.handle_call(index, call);
+                self.poll_inspection(Some(call.thread));
             }
+        }
+    }
+
+    /// `caller` is the only thread that has done anything since the last poll, if there is one.
+    fn poll_inspection(&mut self, caller: Option<Pid>) {
+        if let Inspection::Awaited(signal) = &mut self.inspection
+            && signal.as_mut().poll(&mut Context::from_waker(&self.kernel.machine.waker)).is_ready()
+        {
+            self.inspection = Inspection::Due(caller);
         }
     }
 
@@ -409,6 +443,9 @@ impl Future for Scheduler {
     type Output = Termination;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Termination> {
+        if matches!(self.inspection, Inspection::Done) {
+            return Poll::Pending;
+        }
         let kernel = &mut self.kernel;
         kernel.machine.waker = context.waker().clone();
         // Whatever woke this future may have made a descriptor ready.

@@ -51,6 +51,17 @@ impl Supervisor {
         wait_for_stop(call.thread)?;
         Ok(Held { process, thread: call.thread, deferred: Vec::new() })
     }
+
+    /// Ends a call, and stops its thread before its next instruction, so that a debugger can attach to it.
+    ///
+    /// # Errors
+    /// Fails if the thread has died.
+    pub fn suspend(&self, call: &Syscall, process: Pid) -> io::Result<()> {
+        let call = self.listener.latest(call)?;
+        tgkill(process, call.thread, libc::SIGSTOP)?;
+        // Before Linux 5.19 the signal has ended the call already.
+        self.listener.send(call.id, Some(-i64::from(libc::EINTR))).map(drop)
+    }
 }
 
 impl Held {
@@ -86,6 +97,18 @@ impl Held {
         Ok(())
     }
 
+    /// Lets the thread call a function that never returns, with an empty C string.
+    pub fn call(self, function: u64) -> io::Result<()> {
+        // It exceeds the red zone, in which the interrupted function may have data.
+        const MARGIN: u64 = 256;
+        let mut registers = Registers::read(self.thread)?;
+        let stack = registers.stack().saturating_sub(MARGIN) & !15;
+        memory::write(self.process, stack, &[0])?;
+        registers.enter(function, stack, stack);
+        registers.write(self.thread)?;
+        self.release(None)
+    }
+
     /// Lets the thread continue, with the delivery of a last signal that is not blocked.
     pub fn release(mut self, last: Option<RawSiginfo>) -> io::Result<()> {
         let signal = last.map(|info| self.stop_at_delivery(info)).transpose()?;
@@ -117,8 +140,12 @@ impl Held {
     }
 
     fn send(&self, signal: i32) -> io::Result<()> {
-        // SAFETY: the call takes no pointers.
-        let result = unsafe { libc::syscall(libc::SYS_tgkill, self.process, self.thread, signal) };
-        if result == -1 { Err(io::Error::last_os_error()) } else { Ok(()) }
+        tgkill(self.process, self.thread, signal)
     }
+}
+
+fn tgkill(process: Pid, thread: Pid, signal: i32) -> io::Result<()> {
+    // SAFETY: the call takes no pointers.
+    let result = unsafe { libc::syscall(libc::SYS_tgkill, process, thread, signal) };
+    if result == -1 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }

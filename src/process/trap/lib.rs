@@ -26,7 +26,7 @@
 //! | `tsc`, `own_tsc` | the handler that emulates `rdtsc`; the same trap for the supervisor, which is faster |
 //! | `fast_path`, `noop` | the fast path, and its conditions for calls without side effects |
 //! | `pages` | the memory shared with the program |
-//! | `memory`, `registers` | access to a program's memory and registers |
+//! | `memory`, `registers`, `symbols` | access to a program's memory, registers and exported functions |
 //! | `ffi` | C strings and `errno` |
 
 #![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
@@ -51,6 +51,7 @@ mod placeholder;
 mod registers;
 mod spawn;
 mod supervisor;
+mod symbols;
 mod syscall;
 #[cfg(test)]
 mod tests;
@@ -69,6 +70,7 @@ pub use noop::{NoopCalls, NoopConditions};
 pub use own_tsc::release_tsc;
 pub use placeholder::OPEN_FILES;
 pub use supervisor::{ExitStatus, Notification, Supervisor};
+pub use symbols::Module;
 pub use syscall::Syscall;
 pub use tsc::{HAS_VIRTUAL_TSC, is_fault_query};
 

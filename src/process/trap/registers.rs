@@ -90,6 +90,13 @@ impl Registers {
     pub fn set_result(&mut self, result: i64) {
         self.0.rax = result as u64;
     }
+
+    /// Moves to the first instruction of a function with one argument. `stack` is aligned to 16 bytes.
+    pub fn enter(&mut self, function: u64, argument: u64, stack: u64) {
+        self.set_call(0, [argument, 0, 0, 0, 0, 0]);
+        // A call has pushed its return address.
+        (self.0.rip, self.0.rsp) = (function, stack - 8);
+    }
 }
 
 #[cfg(target_arch = "aarch64")]
@@ -128,5 +135,10 @@ impl Registers {
 
     pub fn set_result(&mut self, result: i64) {
         self.0.regs[0] = result as u64;
+    }
+
+    /// Moves to the first instruction of a function with one argument. `stack` is aligned to 16 bytes.
+    pub fn enter(&mut self, function: u64, argument: u64, stack: u64) {
+        (self.0.pc, self.0.regs[0], self.0.sp) = (function, argument, stack);
     }
 }
