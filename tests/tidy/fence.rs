@@ -19,7 +19,13 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "std::fs",
-        &["src/env/real", "src/cli", "src/process", "src/testbed/scenario/files"],
+        &[
+            "src/env/real",
+            "src/cli",
+            "src/process",
+            "src/testbed/scenario/files",
+            "src/testbed/locate/sources",
+        ],
         "env.disk",
     ),
     (
@@ -151,7 +157,7 @@ fn model_rule(source: &Source) -> Vec<Violation> {
         .collect()
 }
 
-/// The runner queries the model too. Only the triggers of steps and clients look into recorded events, which they count,
+/// The runner queries the model too. Only the triggers of steps, clients and inspections look into recorded events,
 /// and the observer of a program, which tells its wire what has been processed.
 fn runner_rule(source: &Source) -> Vec<Violation> {
     let triggers = [
@@ -159,6 +165,7 @@ fn runner_rule(source: &Source) -> Vec<Violation> {
         "src/testbed/trial/acts",
         "src/testbed/trial/nemesis/board",
         "src/testbed/programs/machine",
+        "src/testbed/programs/inspection",
     ];
     if source.is_test()
         || !["trial", "machines", "programs", "apache"]

@@ -29,13 +29,21 @@ pub(crate) fn record(program: &mut Program) -> io::Result<()> {
     let variables =
         CACHES.map(|(variable, name)| (variable.into(), format!("{OWN_FILES}/{name}").into()));
     program.add_missing_variables(variables.into());
+    preload_in_node(program, "flush.cjs", FLUSH)
+}
+
+/// Creates [`OWN_FILES`] with a script of this name, which Node.js runs before the program. A machine can have only one.
+///
+/// # Errors
+/// Fails if the machine's directory cannot be written.
+pub fn preload_in_node(program: &mut Program, name: &str, script: &str) -> io::Result<()> {
     let directory = own_files_of(program);
     // At a restart, it may be a link that the program has made to a directory of the host.
     if directory.symlink_metadata().is_err() {
         fs::create_dir_all(&directory)?;
-        fs::write(directory.join("flush.cjs"), FLUSH)?;
+        fs::write(directory.join(name), script)?;
     }
-    let preload = OsString::from(format!(" --require {OWN_FILES}/flush.cjs"));
+    let preload = OsString::from(format!(" --require {OWN_FILES}/{name}"));
     match program.environment.iter_mut().find(|(name, _)| name == "NODE_OPTIONS") {
         Some((_, options)) => options.push(preload),
         None => program.environment.push(("NODE_OPTIONS".into(), preload)),

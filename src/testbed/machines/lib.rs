@@ -34,6 +34,7 @@ mod tuning;
 pub use brokers::{BROKER_PORT, Placement, add_brokers, bootstrap};
 pub use cache::{CacheError, cached, cached_directory, version_of};
 pub use command::{CommandOutput, run_command, simulate};
+pub use compile_caches::preload_in_node;
 pub use contents::{
     Segments, StoredBatch, contents, contents_and_transactions, segments, stored_batch,
     transactions,

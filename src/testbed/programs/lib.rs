@@ -10,6 +10,7 @@
 //! | `disk`, `own_files` | decide which disk and which files it gets |
 //! | `exchanges` | its requests to peers other than brokers, and their responses |
 //! | `probe` | what it waits for, and whom it fails to reach |
+//! | `inspection` | its stacks, in a trial that is run again for them |
 //! | `handshake`, `catch_all` | the protocols of its peers, while its scenario is being discovered |
 //! | `security`, `trust` | TLS and SASL on its connections |
 //! | `caller` | simulated HTTP clients that call it |
@@ -22,6 +23,7 @@ mod disk;
 mod error;
 mod exchanges;
 mod handshake;
+mod inspection;
 mod machine;
 mod own_files;
 mod probe;
@@ -33,6 +35,7 @@ mod trust;
 
 pub use caller::add_callers;
 pub use handshake::{Handshake, Protocol};
+pub use inspection::{Inspected, Inspection, Inspector, is_request};
 pub use probe::{Observations, Probe, Probes, Target, TimedWait, is_kafka_port};
 pub use servers::Servers;
 pub use set::Programs;

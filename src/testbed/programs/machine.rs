@@ -19,6 +19,7 @@ use retrial_machines::{
     java::{AgentError, switch_threads},
     real_time, shortened, with_host_names,
 };
+use retrial_model::machine_of;
 use retrial_plan::{Alias, Command, Environment, Plan, RealServer, Span, expand_member, host_name};
 use retrial_sinks::{Context, Line, Process, SentRecord, Sinks};
 use retrial_types::SortedMap;
@@ -217,6 +218,9 @@ impl RealProgram {
         if !matches!(self.role, Role::Server { has_kind: true }) {
             let tuning = &self.context.trial.tuning;
             tuning.apply(&command, &mut program, self.directories()).map_err(no_folder)?;
+            if let Some(inspector) = &self.context.probes.inspector {
+                inspector.prepare(&mut program).map_err(no_folder)?;
+            }
         }
         if let Some(authority) = self.context.security.authority() {
             trust(authority, &mut program);
@@ -387,7 +391,7 @@ impl Watcher for ProgramObservers {
             ProgramEvent::Processed { partition, offset, .. }
             | ProgramEvent::Forwarded { of: Delivery { partition, offset, .. }, .. },
         ) = event.kind.program()
-            && let Some(watch) = event.node.split('+').next().and_then(|machine| self.of(machine))
+            && let Some(watch) = self.of(machine_of(&event.node))
             && !watch.has_totals()
         {
             watch.streams().wire.on_processed(partition, *offset);

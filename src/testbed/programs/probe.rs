@@ -5,9 +5,9 @@
 
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc, time::Duration};
 
-use retrial_env::{Address, Instant, Lock, Stream};
+use retrial_env::{Address, BoxFuture, Instant, Lock, Stream};
 use retrial_history::NodeName;
-use retrial_kernel::{FileObserver, Observer, Output, Timer, Writer};
+use retrial_kernel::{FileObserver, Observer, Output, StackDump, Timer, Writer};
 use retrial_machines::bootstrap;
 use retrial_plan::{Plan, ServiceKind};
 use retrial_sim::World;
@@ -16,6 +16,7 @@ use retrial_types::{SortedMap, SortedSet};
 
 use crate::catch_all::{Route, Routes, is_undeclared, substitute};
 use crate::handshake::{Handshake, MAX_OPENING_BYTES, Protocol, TLS_HANDSHAKE};
+use crate::inspection::Inspector;
 use crate::security::{Security, Tap};
 
 /// A longer timeout is treated as infinite.
@@ -33,6 +34,8 @@ pub struct Probes {
     machines: Arc<Lock<BTreeMap<NodeName, Probe>>>,
     /// In a discovery, where connections to databases go.
     pub routes: Routes,
+    /// Set if the trial is run for an inspection.
+    pub inspector: Option<Arc<Inspector>>,
 }
 
 /// The observations about one machine. Connections and timers are those of its current process.
@@ -373,7 +376,10 @@ impl Observer for Probing {
     }
 
     fn on_output(&self, by: Writer, output: Output, bytes: &[u8]) {
-        self.inner.on_output(by, output, bytes);
+        let inspector = self.probes.inspector.as_ref();
+        if !inspector.is_some_and(|inspector| inspector.take_report(&self.node, bytes)) {
+            self.inner.on_output(by, output, bytes);
+        }
     }
 
     fn on_connect(&self, connection: u64, to: &Address) {
@@ -561,6 +567,16 @@ impl Observer for Probing {
 
     fn on_load(&self, path: &str, hash: u64) {
         self.inner.on_load(path, hash);
+    }
+
+    fn inspection_signal(&self) -> Option<BoxFuture<'static, ()>> {
+        self.probes.inspector.as_ref()?.signal_for(&self.node)
+    }
+
+    fn on_stacks(&self, dumps: Vec<StackDump>) {
+        if let Some(inspector) = &self.probes.inspector {
+            inspector.inspected.lock().dumps = dumps;
+        }
     }
 
     fn on_escape(&self, how: &str) {

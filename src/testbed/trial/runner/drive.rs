@@ -19,7 +19,9 @@ use retrial_machines::{
 };
 use retrial_model::Timelines;
 use retrial_plan::{Action, End, Plan, ServiceCall, Start};
-use retrial_programs::{Observations, Probes, Programs, Servers, add_callers, read_state};
+use retrial_programs::{
+    Inspection, Inspector, Observations, Probes, Programs, Servers, add_callers, read_state,
+};
 use retrial_sim::{Digest, DiskControl, Message, World};
 use retrial_sinks::{Context, Pending, Prepared, SetupError, Sink, Sinks};
 use retrial_types::{Offset, TopicPartition};
@@ -119,11 +121,20 @@ struct Driver {
     late: Option<LateServers>,
 }
 
+/// What the real programs of a trial are run with.
+pub(super) struct Surroundings {
+    pub sinks: Prepared,
+    pub stage: Stage,
+    pub tuning: Tuning,
+    pub late: Option<LateServers>,
+    pub inspector: Option<Arc<Inspector>>,
+}
+
 pub(super) async fn drive(
     world: World,
     plan: Arc<Plan>,
     seed: u64,
-    sinks: Result<(Prepared, Stage, Tuning, Option<LateServers>), SetupError>,
+    sinks: Result<Surroundings, SetupError>,
     recorder: Recorder,
     schedule: Option<Schedule>,
     attributor: Option<Arc<Attributor>>,
@@ -142,7 +153,10 @@ pub(super) async fn drive(
             return Driven { aborted: Some(end), ..Driven::default() };
         }
     };
-    let aborted = drive.phases().await.err();
+    let aborted = match &drive.probes.inspector {
+        Some(inspector) => drive.phases_until_inspected(inspector).await.err(),
+        None => drive.phases().await.err(),
+    };
     drive.programs.finish();
     if let Some(TrialEnd::NoProgress { what }) = &aborted {
         drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
@@ -178,7 +192,7 @@ impl Driver {
         world: World,
         plan: Arc<Plan>,
         seed: u64,
-        (sinks, stage, tuning, late): (Prepared, Stage, Tuning, Option<LateServers>),
+        Surroundings { sinks, stage, tuning, late, inspector }: Surroundings,
         recorder: Recorder,
         schedule: Option<Schedule>,
         attributor: Option<Arc<Attributor>>,
@@ -192,7 +206,8 @@ impl Driver {
         let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
         let directories = needs_directories.then(|| stage.directories(&plan, seed)).transpose();
         let directories = directories.map_err(of_trial)?;
-        let probes = Probes::default();
+        let mut probes = Probes::default();
+        probes.inspector = inspector;
         let mut context = Context::new(&plan, &machines, directories.clone());
         (context.is_setup, context.tuning) = (stage.scope().is_some(), tuning);
         let sinks = sinks.start(&context).map_err(of_trial)?;
@@ -263,6 +278,26 @@ impl Driver {
             scope: stage.scope(),
             late,
         })
+    }
+
+    /// Runs the phases up to the event of an inspection, if that has one, and then its queries.
+    async fn phases_until_inspected(&self, inspector: &Arc<Inspector>) -> Ended<()> {
+        self.machines.recorder.watch(Arc::clone(inspector) as _);
+        let Inspection::At { queries, .. } = &inspector.inspection else {
+            return self.phases().await;
+        };
+        tokio::select! {
+            biased;
+            () = Arc::clone(inspector).reached() => {}
+            ended = self.phases() => return ended,
+        }
+        // The program is woken at the same instant, and needs no virtual time.
+        self.world.sleep(Duration::from_micros(1)).await;
+        for (index, query) in queries.iter().enumerate() {
+            let result = read_state(&self.programs, index, query).await;
+            inspector.inspected.lock().results.extend(result);
+        }
+        Err(TrialEnd::NoProgress { what: "a program was inspected".into() })
     }
 
     /// Runs all phases in turn.

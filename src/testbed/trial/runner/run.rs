@@ -14,12 +14,12 @@ use retrial_kernel::Repeatability;
 use retrial_machines::{StartCaches, Tuning, real_time};
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
-use retrial_programs::Observations;
+use retrial_programs::{Inspected, Inspection, Inspector, Observations};
 use retrial_sim::{Crash, Fork, World, WorldOptions};
 use retrial_sinks::{Prepared, SetupError};
 use retrial_types::CoveragePoints;
 
-use super::drive::{Driven, LateServers, Stage, drive};
+use super::drive::{Driven, LateServers, Stage, Surroundings, drive};
 use super::{
     attribute::Attributor,
     chaos::expand,
@@ -99,6 +99,14 @@ pub fn run_traced(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> (Trial,
     (trial, messages)
 }
 
+/// Runs a trial again, to look into its real programs. If the inspection ends it early, its verdicts mean nothing.
+pub fn run_inspected(plan: &Arc<Plan>, seed: u64, inspection: Inspection) -> (Trial, Inspected) {
+    let inspector = Inspector::new(inspection);
+    let mode = Mode { inspector: Some(Arc::clone(&inspector)), ..Mode::default() };
+    let (trial, ..) = run_on_new_thread(plan, None, seed, WorldOptions::default(), mode);
+    (trial, std::mem::take(&mut *inspector.inspected.lock()))
+}
+
 /// Runs a fork of a trial. From the fork's time on, packet latencies and the faults of `[chaos]` differ.
 pub fn run_fork(plan: &Arc<Plan>, seed: u64, fork: Fork) -> Trial {
     run_on_new_thread(
@@ -169,6 +177,7 @@ struct Mode {
     snapshot: Option<Arc<Snapshot>>,
     stage: Stage,
     late: Option<LateServers>,
+    inspector: Option<Arc<Inspector>>,
 }
 
 fn spawn(
@@ -196,7 +205,7 @@ fn run_here(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    Mode { terms, schedule, is_traced, snapshot, stage, late, .. }: Mode,
+    Mode { terms, schedule, is_traced, snapshot, stage, late, inspector, .. }: Mode,
     tuning: Result<Tuning, SetupError>,
 ) -> (Trial, Vec<Message>, Observations) {
     let plan = &expand(plan, seed, options.fork);
@@ -211,7 +220,9 @@ fn run_here(
         plan.run.real_time.then(real_time::wall_time).or(after_setup).or(options.start_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
     let stage = snapshot.as_ref().map_or(Ok(stage), |it| it.begin(&recorder));
-    let sinks = stage.and_then(|stage| Ok((Prepared::new(plan)?, stage, tuning?, late)));
+    let sinks = stage.and_then(|stage| {
+        Ok(Surroundings { sinks: Prepared::new(plan)?, stage, tuning: tuning?, late, inspector })
+    });
     let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| {
             drive(
