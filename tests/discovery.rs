@@ -357,7 +357,7 @@ fn a_written_scenario_expects_what_the_command_line_required() {
 fn no_result_has_a_secret_and_the_printed_command_repeats_the_finding() {
     let leak = "def do_POST(self):
         from os import environ
-        got = [environ[it] for it in 'ABCD'] + [self.headers['Authorization']]
+        got = [environ[it] for it in 'ABCDE'] + [self.headers['Authorization']]
         assert all('made-up' in it for it in got)
         print('got', *got)";
     let project = Project::new(&[
@@ -368,7 +368,7 @@ fn no_result_has_a_secret_and_the_printed_command_repeats_the_finding() {
         ),
         (
             "compose.yml",
-            "services: {app: {build: ., env_file: c.env, environment: ['D=x://u:${PW:-no}@db']}}",
+            "services: {app: {build: ., env_file: c.env, environment: ['D=x://u:${PW:-no}@db', E=made-up-666666, F=plainly]}}",
         ),
         ("b.env", "B=made-up-222222"),
         ("c.env", "C=made-up-333333"),
@@ -401,12 +401,28 @@ fn no_result_has_a_secret_and_the_printed_command_repeats_the_finding() {
         assert_eq!(replay.status.code(), Some(1), "{replay:?}");
         all += &String::from_utf8_lossy(&replay.stdout);
     }
-    assert_has(&project.read("out/report.html"), &["got *** *** *** x://u:***@db ***"]);
+    assert_has(&project.read("out/report.html"), &["got *** *** *** x://u:***@db *** ***"]);
     for file in fs::read_dir(project.0.path().join("out")).unwrap() {
         all += &fs::read_to_string(file.unwrap().path()).unwrap();
     }
+    // A trace has the environment only as references, whether or not a value looks secret.
+    assert!(!all.contains("plainly") && all.contains("✗ app loses work"), "{all}");
     // A trace shortens the data of system calls, which may leave the first few characters.
-    assert!((1..=5).all(|it| !all.contains(&format!("made-up-{it}{it}{it}{it}"))));
+    assert!((1..=6).all(|it| !all.contains(&format!("made-up-{it}{it}{it}{it}"))));
+}
+
+#[test]
+#[ignore = "needs Python and PostgreSQL"]
+fn a_draft_has_no_password_of_a_database_in_the_compose_file() {
+    let compose = "services:
+      app: {build: ., environment: {MODE: stores, DATABASE_URL: 'postgresql://post:sesame@db/office'}}
+      db: {image: postgres, environment: {POSTGRES_PASSWORD: sesame}, volumes: [./init.sql:/docker-entrypoint-initdb.d/1.sql]}";
+    let schema = "create table parcels (id text, depot int);";
+    let project = Project::new(&[CONSUMER, ("compose.yaml", compose), ("init.sql", schema)]);
+    project.check(2, &["--out=out"]);
+    let draft = project.read("out/draft.scenario.toml");
+    assert_has(&draft, &["${compose:compose.yaml:db:POSTGRES_PASSWORD}"]);
+    assert!(!draft.contains("sesame"), "{draft}");
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn each_group_of_a_process_is_fed_and_judged() {
 fn a_repetition_with_a_new_id_is_a_duplicate_from_end_to_end() {
     let case = with_samples("two-services", &[ORDER]);
     let compose =
-        "services: {charger: {build: ., command: ./service charger}, checkout: {build: .}}";
+        "services: {charger: {build: ., command: ./service charger sesame}, checkout: {build: .}}";
     fs::write(
         case.directory.join("Dockerfile"),
         "FROM scratch\nCMD [\"./service\", \\\n \"checkout\"]\n",
@@ -56,6 +56,7 @@ fn a_repetition_with_a_new_id_is_a_duplicate_from_end_to_end() {
     let report = case.retrial(&format!("{discover} {env} {faults} --env BUG=yes"), &[1]);
     assert_has(&report, &["✗ charger duplicates work (repeated-upstream)"]);
     case.retrial(&format!("{discover} {env} --write shop.toml"), &[0]);
+    assert!(!fs::read_to_string(case.directory.join("shop.toml")).unwrap().contains("sesame"));
     let report = case.retrial(&format!("check shop.toml {env} {faults}"), &[0]);
     assert_has(&report, &["! checkout duplicates work", "api/charges/*: exactly once"]);
 }

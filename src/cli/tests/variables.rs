@@ -33,6 +33,25 @@ fn a_printed_secret_is_in_no_result_and_its_trace_replays() {
 }
 
 #[test]
+fn a_compose_file_gives_a_variable_and_a_command_that_no_result_has() {
+    let dir = tempfile::tempdir().unwrap();
+    let [file, trace] =
+        ["s.scenario.toml", "t"].map(|name| dir.path().join(name).display().to_string());
+    let scenario = "scenario = 1\ntitle = 's'\ntopics.t = {}\n[producers.p]\n\
+                    program = ['sh', '${compose:c.yaml:app}']\nenv.X = '${compose:c.yaml,b.env:app:X}'";
+    let compose = "services: {app: {command: [-c, 'echo got $${#X} and $${#0}', plainly], environment: {X: 'lowly-$A'}}}";
+    for (name, text) in [("s.scenario.toml", scenario), ("c.yaml", compose), ("b.env", "A=1")] {
+        scenarios::write(&dir.path().join(name), text).unwrap();
+    }
+    assert_has(&output_of(&["run", &file, "--logs", "--trace", &trace]), &["got 7 and 7"]);
+    let text = text_of(trace.as_ref());
+    assert!(!text.contains("lowly") && !text.contains("plainly"), "{text}");
+    assert_has(&output_of(&["replay", &trace]), &["the same trace again"]);
+    let (_, out, err) = retrial(&["run", &file, "--logs", "--env=A=123"]);
+    assert!(out.contains("got 9 and 7") && !err.contains("no effect"), "{out}{err}");
+}
+
+#[test]
 fn an_ordinary_value_is_only_in_the_command_on_the_terminal() {
     let (dir, file) = printing("'\nenv.Y = '${env:MODE}");
     let trace = dir.path().join("t").display().to_string();

@@ -84,6 +84,7 @@ pub struct ProducerPlan {
     pub program: Option<Command>,
     /// Environment variables for the program. {member} expands to its machine name, and {i} to its number.
     /// ${env:NAME} is the value that --env gives, and ${file:PATH:NAME} that in a file of NAME=VALUE lines.
+    /// ${compose:PATH:SERVICE:NAME} is that in the `environment` of a service in a Compose file.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
     /// How long the program has to exit after `stop` or `deploy` has sent it SIGTERM, before it gets SIGKILL. The
@@ -271,6 +272,7 @@ pub struct GroupPlan {
     /// Environment variables for the program. {member} expands to its machine name, with / replaced by -, and {i} to
     /// its number.
     /// ${env:NAME} is the value that --env gives, and ${file:PATH:NAME} that in a file of NAME=VALUE lines.
+    /// ${compose:PATH:SERVICE:NAME} is that in the `environment` of a service in a Compose file.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
     /// How long the program has to exit after `stop` or `deploy` has sent it SIGTERM, before it gets SIGKILL. The

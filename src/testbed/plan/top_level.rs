@@ -283,13 +283,13 @@ pub struct Step {
     pub say: Option<String>,
 }
 
-/// A variable or a header whose references have been replaced by their values.
+/// A variable, a header or the end of a command line whose references have been replaced by their values.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Resolved {
-    /// The name of the variable or header.
+    /// The name of the variable or header; empty for a command line.
     pub name: String,
     /// What the scenario has: `Bearer ${env:TOKEN}`.
     pub written: String,
-    /// What the program gets.
+    /// What the program gets. NUL separates the words of a command line.
     pub value: String,
 }

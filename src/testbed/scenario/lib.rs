@@ -18,13 +18,14 @@
 //! | `load`, `stages` | drive the stages above |
 //! | `metadata` | the keys that are not part of the plan: metadata and variants |
 //! | `problem` | errors with their spans, rendered like those of rustc |
-//! | `variables` | resolves references to the command line and to env files |
+//! | `variables`, `compose` | resolve references to the command line, to env files and to Compose files |
 //! | `print` | writes a plan as TOML |
 //! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
 //! | `explain`, `glossary` | the entries of `retrial explain` and of the generated reference |
 //! | `changes` | lists and compares settings for `retrial play` |
 
 mod changes;
+mod compose;
 mod explain;
 mod files;
 mod glossary;
@@ -45,6 +46,7 @@ mod variants;
 mod tests;
 
 pub use changes::{Setting, SettingsError, changed_settings, settings_of};
+pub use compose::ComposeFile;
 pub use explain::{explain, explanations, vocabulary};
 pub use glossary::{Explanation, nearest};
 pub use load::{Scenario, below_current_directory};
@@ -54,4 +56,4 @@ pub use print::{contracts, to_toml, toml_key, try_to_toml, with_contracts};
 pub(crate) use problem::Finding;
 pub use problem::Problems;
 pub use schema::schema;
-pub use variables::{Variables, interpolate};
+pub use variables::Variables;

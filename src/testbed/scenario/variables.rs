@@ -1,4 +1,5 @@
 //! Resolves `${env:NAME}` and `${file:PATH:NAME}`, which are written as for Kafka's configuration providers (KIP-297, KIP-887).
+//! `${compose:PATH:SERVICE:NAME}` is a variable of a service, and `${compose:PATH:SERVICE}` at the end of a command line its command.
 //!
 //! Loading leaves them alone, so a scenario can be validated without its secrets. A scenario may come from anybody, so
 //! `env` is what the command line gives, and never Retrial's own environment.
@@ -11,7 +12,9 @@ use std::{
 };
 
 use indexmap::{IndexMap, IndexSet};
-use retrial_plan::{Environment, Plan, Resolved};
+use retrial_plan::{Command, Environment, Plan, Resolved};
+
+use crate::ComposeFile;
 
 /// The size limit of a file, and of all values of a plan.
 const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -22,11 +25,20 @@ pub struct Variables {
     /// The values of `--env`, which take precedence over those of files.
     given: Environment,
     files: IndexMap<PathBuf, Result<Environment, String>>,
+    /// By their paths, each followed by those of its env files.
+    compose_files: IndexMap<Vec<PathBuf>, Result<ComposeFile, String>>,
     /// The name and the value of each reference that has been resolved.
     pub used: IndexSet<(String, String)>,
     /// The names that had no value, by the reason.
     missing: IndexMap<String, IndexSet<String>>,
     bytes: u64,
+}
+
+/// Where a value comes from, unless the command line has it.
+enum Source<'s> {
+    CommandLine,
+    EnvFile(&'s str),
+    Compose { paths: &'s str, service: &'s str },
 }
 
 impl Variables {
@@ -55,6 +67,40 @@ impl Variables {
             .collect())
     }
 
+    /// Returns the `PATH` of the references to a Compose file. The files of `--env-file` follow it, after commas.
+    ///
+    /// # Errors
+    /// Fails if a path has one of the separators.
+    pub fn compose_path(file: &Path, env_files: &[PathBuf]) -> Result<String, String> {
+        let paths = [file].into_iter().chain(env_files.iter().map(PathBuf::as_path));
+        let paths = Vec::from_iter(paths.map(|path| path.display().to_string()));
+        match paths.iter().find(|path| path.contains([':', ',', '}'])) {
+            Some(path) => {
+                Err(format!("{path}: a scenario cannot refer to a path with `:`, `,` or `}}`"))
+            }
+            None => Ok(paths.join(",")),
+        }
+    }
+
+    /// Returns a command line with the words of a Compose service in place of its reference.
+    ///
+    /// # Errors
+    /// Fails if that service has no command.
+    pub fn command(&mut self, command: &Command, directory: &Path) -> Result<Command, String> {
+        let reference = command.split_last().and_then(|(last, before)| {
+            Some((last.strip_prefix("${compose:")?.strip_suffix('}')?.split_once(':')?, before))
+        });
+        let Some(((paths, name), before)) = reference else { return Ok(command.clone()) };
+        let file = self.compose(paths, directory)?;
+        let (words, context) =
+            (file.command(&file.services[name])?, file.context(&file.services[name]));
+        words.first().ok_or_else(|| format!("{paths} has no `command` for {name}"))?;
+        // An argument may be a secret, and the flag before it then says so. The name of a script is none.
+        let arguments = words.windows(2).filter(|pair| !context.join(&pair[1]).exists());
+        self.used.extend(arguments.map(|pair| (pair[0].clone(), pair[1].clone())));
+        Ok([before, &words].concat())
+    }
+
     /// Returns the variables with their values, which are empty if missing. Paths are relative to the current directory.
     pub fn values(&mut self, env: &Environment) -> Environment {
         env.iter().map(|(name, it)| (name.clone(), self.expand(it, Path::new("")))).collect()
@@ -72,6 +118,22 @@ impl Variables {
                 let written = std::mem::replace(text, value.clone());
                 resolved.push(Resolved { name: name.clone(), written, value });
             }
+        }
+        for command in plan.commands_mut() {
+            let words = self.command(command, &directory)?;
+            if words != *command {
+                let written = command.pop().unwrap_or_default();
+                let value = words[command.len()..].join("\0");
+                resolved.push(Resolved { name: String::new(), written, value });
+                *command = words;
+            }
+        }
+        // These have an effect too, although the scenario does not name them.
+        let interpolated =
+            self.compose_files.values().flatten().flat_map(|file| &file.interpolated);
+        for (name, value) in interpolated.filter(|(name, _)| self.given.contains_key(*name)) {
+            let written = Variables::reference(name);
+            resolved.push(Resolved { name: name.clone(), written, value: value.clone() });
         }
         plan.resolved.extend(resolved);
         let scenario = &plan.name;
@@ -97,17 +159,24 @@ impl Variables {
         let mut parts = text.split("${");
         let mut done = parts.next().unwrap_or_default().to_owned();
         for part in parts {
-            let reference =
-                part.split_once('}').and_then(|(inside, rest)| match inside.split_once(':')? {
-                    ("env", name) => Some((None, name, rest)),
-                    ("file", place) => place
-                        .split_once(':')
-                        .map(|(file, name)| (Some(directory.join(file)), name, rest)),
-                    _ => None,
-                });
+            let reference = part.split_once('}').and_then(|(inside, rest)| {
+                let (source, name) = match inside.split_once(':')? {
+                    ("env", name) => (Source::CommandLine, name),
+                    ("file", place) => {
+                        place.split_once(':').map(|(file, name)| (Source::EnvFile(file), name))?
+                    }
+                    ("compose", place) => {
+                        let (paths, variable) = place.split_once(':')?;
+                        let (service, name) = variable.split_once(':')?;
+                        (Source::Compose { paths, service }, name)
+                    }
+                    _ => return None,
+                };
+                Some((source, name, rest))
+            });
             done += &match reference {
-                Some((file, name, rest)) if self.bytes <= MAX_FILE_BYTES => {
-                    self.value(file, name) + rest
+                Some((source, name, rest)) if self.bytes <= MAX_FILE_BYTES => {
+                    self.value(source, name, directory) + rest
                 }
                 _ => format!("${{{part}"),
             };
@@ -115,24 +184,43 @@ impl Variables {
         done
     }
 
-    fn value(&mut self, file: Option<PathBuf>, name: &str) -> String {
-        let found = match (self.given.get(name), file) {
-            (Some(value), _) => Ok(value),
-            (None, None) => Err(String::new()),
-            (None, Some(file)) => {
-                match self.files.entry(file.clone()).or_insert_with(|| read_env(&file)) {
-                    Ok(env) => {
-                        env.get(name).ok_or_else(|| format!("set them in {}, or ", file.display()))
-                    }
-                    Err(why) => Err(format!("{why}. Provide it, or ")),
-                }
+    fn compose(&mut self, paths: &str, directory: &Path) -> Result<&ComposeFile, String> {
+        let paths = Vec::from_iter(paths.split(',').map(|path| directory.join(path)));
+        let file = self
+            .compose_files
+            .entry(paths)
+            .or_insert_with_key(|paths| ComposeFile::read(&paths[0], &paths[1..], &self.given));
+        let file = file.as_ref().map_err(String::clone)?;
+        // Their names may show that a part of a value is secret.
+        self.used.extend(file.interpolated.clone());
+        Ok(file)
+    }
+
+    fn value(&mut self, source: Source<'_>, name: &str, directory: &Path) -> String {
+        let unreadable = |why: &String| format!("{why}. Provide it, or ");
+        let found = match (self.given.get(name), source) {
+            (Some(value), _) => Ok(value.clone()),
+            (None, Source::CommandLine) => Err(String::new()),
+            (None, Source::EnvFile(file)) => {
+                let file = directory.join(file);
+                let env = self.files.entry(file.clone()).or_insert_with(|| read_env(&file));
+                let unset = || format!("set them in {}, or ", file.display());
+                env.as_ref()
+                    .map_err(unreadable)
+                    .and_then(|env| env.get(name).cloned().ok_or_else(unset))
+            }
+            (None, Source::Compose { paths, service }) => {
+                let unset = || format!("set them for {service} in {paths}, or ");
+                self.compose(paths, directory).map_err(|why| unreadable(&why)).and_then(|file| {
+                    file.environment(&file.services[service]).swap_remove(name).ok_or_else(unset)
+                })
             }
         };
         match found {
             Ok(value) => {
                 self.bytes += value.len() as u64;
                 self.used.insert((name.to_owned(), value.clone()));
-                value.clone()
+                value
             }
             Err(why) => {
                 self.missing.entry(why).or_default().insert(name.to_owned());
@@ -143,7 +231,7 @@ impl Variables {
 }
 
 /// Reads a text file. A program can read any of those itself, but not Retrial's `/proc/self/environ`, whose size is 0.
-fn read(file: &Path) -> Result<String, String> {
+pub(crate) fn read(file: &Path) -> Result<String, String> {
     let (mut bytes, name) = (Vec::new(), file.display());
     let found = file.metadata().ok().filter(|it| it.is_file());
     let size = found.ok_or_else(|| format!("{name} is not a file"))?.len().min(MAX_FILE_BYTES);
@@ -157,7 +245,7 @@ fn read(file: &Path) -> Result<String, String> {
 
 /// Reads a file of `NAME=VALUE` lines as Compose does. dotenvy would expand the variables of Retrial's own environment, and
 /// rejects a space in a value without quotes.
-fn read_env(file: &Path) -> Result<Environment, String> {
+pub(crate) fn read_env(file: &Path) -> Result<Environment, String> {
     let (text, mut env) = (read(file)?, Environment::new());
     let mut lines = text.lines().map(str::trim).zip(1..);
     while let Some((line, number)) = lines.find(|(it, _)| !it.is_empty() && !it.starts_with('#')) {
@@ -190,7 +278,7 @@ fn read_env(file: &Path) -> Result<Environment, String> {
 }
 
 /// Expands `$NAME`, `${NAME}`, `${NAME:-default}` and `${NAME:+other}`, as the Compose Specification defines them.
-pub fn interpolate(text: &str, env: &Environment) -> String {
+pub(crate) fn interpolate(text: &str, env: &Environment) -> String {
     let is_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
     // Each open brace has its own buffer, so that defaults can nest.
     let (mut outer, mut done, mut rest) = (Vec::new(), String::new(), text);

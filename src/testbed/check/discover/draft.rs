@@ -117,16 +117,24 @@ impl<'p> Draft<'p> {
             .clone()
             .or_else(project::find_compose)
             .filter(|it| it != Path::new("none"));
-        let compose = match file.map(|it| Compose::read(&it, &given, &mut values)) {
-            Some(Err(why)) if program.compose.is_none() && program.services.is_empty() => {
-                notes.push(format!("Not used: {why}"));
-                Compose::default()
-            }
-            compose => compose.transpose()?.unwrap_or_default(),
-        };
+        let compose =
+            match file.map(|it| Compose::read(&it, &program.env_files, &program.variables)) {
+                Some(Err(why)) if program.compose.is_none() && program.services.is_empty() => {
+                    notes.push(format!("Not used: {why}"));
+                    Compose::default()
+                }
+                compose => compose.transpose()?.unwrap_or_default(),
+            };
         let mut selected = services::select(&program.command, &program.services, &compose)?;
         let called = program.request.as_ref().map(|request| &request.call.service);
         selected.sort_by_key(|(name, ..)| Some(name) != called);
+        if let (Some(host), [(label, _, definition)]) = (called, &mut selected[..])
+            && !program.command.is_empty()
+        {
+            let is_name = host != "localhost" && !host.contains(['.', ':']);
+            let name = definition.map(|service| &service.name).or(is_name.then_some(host));
+            *label = name.unwrap_or(label).clone();
+        }
         let services = services::prepare(selected, &compose, &given, &mut values, &mut notes)?;
         let has_topics = !program.samples.is_empty()
             && program.samples.iter().all(|sample| sample.topic.is_some());
@@ -176,6 +184,10 @@ impl<'p> Draft<'p> {
             .chain(self.services.iter().map(|service| &service.written_env))
         {
             variables.values(env);
+        }
+        for service in &self.services {
+            // An error has ended the discovery before it began.
+            let _ = variables.command(&service.written_command, Path::new(""));
         }
         variables.used.into_iter().chain(self.program.variables.clone()).collect()
     }

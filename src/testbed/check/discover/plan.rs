@@ -64,6 +64,7 @@ struct Source<'s> {
 pub(super) fn plan(draft: &Draft<'_>, purpose: Purpose) -> Plan {
     let peers = &draft.supplied(purpose == Purpose::Check);
     let title = match &draft.services[..] {
+        [only] if only.command != only.written_command => format!("What {} guarantees", only.label),
         [only] => format!("What {} guarantees", only.command.join(" ")),
         all => format!(
             "What {} guarantee",
@@ -485,7 +486,7 @@ impl Builder<'_> {
 
     fn program(&mut self, index: usize, service: &Service) {
         let (draft, name) = (self.draft, self.names[index].clone());
-        let (program, env) = (Some(service.command.clone()), service.written_env.clone());
+        let (program, env) = (Some(service.written_command.clone()), service.written_env.clone());
         let is_probed = matches!(self.purpose, Purpose::Probes(_));
         if let Some(port) =
             draft.program.request.as_ref().filter(|_| index == 0).map(|request| request.call.port)

@@ -1,6 +1,6 @@
 //! Reads a project's own configuration: its Compose file. No image is run.
 //!
-//! Environments have references in place of the values of env files and of the command line.
+//! Environments and command lines have only references to its values, so no scenario can store one.
 #![allow(clippy::disallowed_methods, reason = "these are the user's files")]
 
 use std::{
@@ -10,7 +10,7 @@ use std::{
 };
 
 use retrial_plan::{Command, Environment, SchemaPlan, ServerKind};
-use retrial_scenario::{Variables, below_current_directory, interpolate};
+use retrial_scenario::{ComposeFile, Variables, below_current_directory};
 use serde_yaml_ng::Value;
 
 const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -95,11 +95,10 @@ pub(super) fn find_compose() -> Option<PathBuf> {
     None
 }
 
-struct Reader<'r> {
-    directory: &'r Path,
-    variables: Environment,
-    /// The same names, with references as their values.
-    references: Environment,
+struct Reader {
+    file: ComposeFile,
+    /// The `PATH` of the references to it.
+    path: String,
 }
 
 impl Compose {
@@ -112,37 +111,28 @@ impl Compose {
             .collect()
     }
 
+    /// The variables of `env_files` and of `given` are interpolated in it.
     pub fn read(
         path: &Path,
-
+        env_files: &[PathBuf],
         given: &Environment,
-        values: &mut Variables,
     ) -> Result<Compose, String> {
-        let (file, directory) =
-            (path.display().to_string(), path.parent().unwrap_or(Path::new("")));
-        let invalid = |error| format!("{file}: {error}");
-        let mut yaml: Value = serde_yaml_ng::from_str(&read(path)?).map_err(invalid)?;
-        yaml.apply_merge().map_err(invalid)?;
-        let mut references = Variables::references(&directory.join(".env")).unwrap_or_default();
-        references.extend(given.clone());
-        references.entry("PWD".into()).or_insert_with(|| ".".into());
-        let variables = values.values(&references);
-        // `${NAME:-default}` has to see that a value is empty.
-        references.extend(variables.clone().into_iter().filter(|it| it.1.is_empty()));
-        let reader = Reader { directory, variables, references };
-        let services =
-            yaml["services"].as_mapping().ok_or_else(|| format!("{file} has no `services`"))?;
+        let reader = Reader {
+            file: ComposeFile::read(path, env_files, given)?,
+            path: Variables::compose_path(path, env_files)?,
+        };
+        let services = reader.file.services.as_mapping().into_iter().flatten();
         let services: Vec<_> =
-            services.iter().filter_map(|(name, it)| Some((name.as_str()?, it))).collect();
+            services.filter_map(|(name, service)| Some((name.as_str()?, service))).collect();
         let servers = services.iter().filter_map(|(name, it)| reader.container(name, it)).collect();
         let services = services.into_iter().map(|(name, service)| Definition {
             name: name.to_owned(),
             is_built: !service["build"].is_null(),
             is_built_here: reader.is_built_here(service),
-            env: reader.environment(service),
-            command: reader.command(service),
+            env: reader.environment(name, service),
+            command: reader.command(name, service),
         });
-        Ok(Compose { file, services: services.collect(), servers })
+        Ok(Compose { file: path.display().to_string(), services: services.collect(), servers })
     }
 }
 
@@ -155,59 +145,28 @@ fn instruction(dockerfile: &str, keyword: &str) -> Option<Command> {
     Some(serde_json::from_str(rest).unwrap_or_else(|_| ["sh", "-c", rest].map(String::from).into()))
 }
 
-/// Returns the items of a list, or a single value.
-fn items(value: &Value) -> &[Value] {
-    value.as_sequence().map_or(std::slice::from_ref(value), |it| it)
-}
-
-impl Reader<'_> {
+impl Reader {
     fn text(&self, value: &Value) -> Option<String> {
-        match value {
-            Value::String(text) => Some(interpolate(text, &self.variables)),
-            Value::Number(number) => Some(number.to_string()),
-            Value::Bool(flag) => Some(flag.to_string()),
-            _ => None,
-        }
-    }
-
-    /// Like [`Reader::text`], with references in place of the values of variables.
-    fn written(&self, value: &Value) -> Option<String> {
-        value.as_str().map(|it| interpolate(it, &self.references)).or_else(|| self.text(value))
-    }
-
-    fn context(&self, build: &Value) -> PathBuf {
-        self.directory.join(self.text(build).or(self.text(&build["context"])).unwrap_or(".".into()))
+        self.file.text(value)
     }
 
     /// Returns the entry point and the command, which run in the context of the build. The Dockerfile has their defaults.
-    fn command(&self, service: &Value) -> Result<Command, &'static str> {
+    fn command(&self, name: &str, service: &Value) -> Result<Command, &'static str> {
         let mut words = Vec::new();
-        let image = read_all(&self.dockerfile(&service["build"]), 0);
-        let is_default = |key: &str| {
-            !service["build"].is_null() && service["entrypoint"].is_null() && service[key].is_null()
-        };
-        for (key, keyword) in [("entrypoint", "ENTRYPOINT"), ("command", "CMD")] {
-            let part = &service[key];
+        let (build, image) = (&service["build"], read_all(&self.dockerfile(service), 0));
+        if !build.is_null() && build["target"].is_null() && service["entrypoint"].is_null() {
+            words.extend(instruction(&image, "ENTRYPOINT").unwrap_or_default());
             words.extend(
-                instruction(&image, keyword)
-                    .filter(|_| is_default(key) && service["build"]["target"].is_null())
+                instruction(&image, "CMD")
+                    .filter(|_| service["command"].is_null())
                     .unwrap_or_default(),
             );
-            for item in items(part) {
-                // Only an environment can refer to a value, and a scenario must not store one.
-                match self.text(item) {
-                    text if text != self.written(item) => {
-                        return Err("its `command` has a variable");
-                    }
-                    Some(line) if part.is_string() => {
-                        words.extend(shlex::split(&line).ok_or("its `command` has an open quote")?)
-                    }
-                    word => words.extend(word),
-                }
-            }
+        }
+        if !self.file.command(service)?.is_empty() {
+            words.push(format!("${{compose:{}:{name}}}", self.path));
         }
         words.first().ok_or("it has no `command`")?;
-        let paths = [self.context(&service["build"]), ".".into()].map(|path| path.canonicalize());
+        let paths = [self.file.context(service), ".".into()].map(|path| path.canonicalize());
         let [Ok(context), Ok(here)] = paths else { return Err("its build context does not exist") };
         let directory =
             context.strip_prefix(here).or(Err("it is built outside of the current directory"))?;
@@ -216,25 +175,25 @@ impl Reader<'_> {
         Ok(enter.into_iter().filter(|_| directory != Path::new("")).chain(words).collect())
     }
 
-    fn dockerfile(&self, build: &Value) -> PathBuf {
-        self.context(build).join(self.text(&build["dockerfile"]).unwrap_or("Dockerfile".into()))
+    fn dockerfile(&self, service: &Value) -> PathBuf {
+        let name = self.text(&service["build"]["dockerfile"]);
+        self.file.context(service).join(name.unwrap_or("Dockerfile".into()))
     }
 
     fn is_built_here(&self, service: &Value) -> bool {
         let build = &service["build"];
-        let context = self.context(build);
-        let dockerfile = self.dockerfile(build);
+        let (context, dockerfile) = (self.file.context(service), self.dockerfile(service));
         let is_here = |it: &Path| it.canonicalize().ok() == Path::new(".").canonicalize().ok();
         !build.is_null() && (is_here(&context) || dockerfile.parent().is_some_and(is_here))
     }
 
-    fn environment(&self, service: &Value) -> Result<Environment, String> {
+    fn environment(&self, name: &str, service: &Value) -> Result<Environment, String> {
         let mut env = Environment::new();
-        for file in items(&service["env_file"])
+        for file in ComposeFile::items(&service["env_file"])
             .iter()
             .filter_map(|it| self.text(it).or(self.text(&it["path"])))
         {
-            let file = self.directory.join(file);
+            let file = self.file.directory.join(file);
             // Such a file is often not in the repository.
             env.extend(if file.exists() {
                 Variables::references(&file)?
@@ -242,20 +201,9 @@ impl Reader<'_> {
                 Environment::new()
             });
         }
-        let given = &service["environment"];
-        let mapped = given
-            .as_mapping()
-            .into_iter()
-            .flatten()
-            .filter_map(|(name, it)| Some((self.text(name)?, self.written(it))));
-        let listed = items(given).iter().filter_map(|it| self.written(it)).map(|it| {
-            match it.split_once('=') {
-                Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
-                None => (it, None),
-            }
-        });
-        for (name, value) in mapped.chain(listed) {
-            env.extend(value.or_else(|| self.references.get(&name).cloned()).map(|it| (name, it)));
+        for variable in self.file.environment(service).into_keys() {
+            let reference = format!("${{compose:{}:{name}:{variable}}}", self.path);
+            env.insert(variable, reference);
         }
         // It names directories of the image.
         env.shift_remove("PATH");
@@ -270,31 +218,33 @@ impl Reader<'_> {
             IMAGES.into_iter().find(|(_, names)| names.iter().any(|it| image.starts_with(it)))?;
         let networks = service["networks"].as_mapping().into_iter().flatten();
         let hosts = networks
-            .flat_map(|(_, it)| items(&it["aliases"]))
+            .flat_map(|(_, it)| ComposeFile::items(&it["aliases"]))
             .chain([&service["container_name"], &service["hostname"]]);
-        let published = items(&service["ports"]).iter().filter_map(|it| match self.text(it) {
-            Some(short) => short.rsplit(':').nth(1)?.parse().ok(),
-            None => self.text(&it["published"])?.parse().ok(),
-        });
-        let mounts = items(&service["volumes"]).iter().filter_map(|it| match self.text(it) {
-            Some(short) => {
-                short.split_once(':').map(|(source, target)| (target.to_owned(), source.to_owned()))
-            }
-            None => self.text(&it["target"]).zip(self.text(&it["source"])),
-        });
+        let published =
+            ComposeFile::items(&service["ports"]).iter().filter_map(|it| match self.text(it) {
+                Some(short) => short.rsplit(':').nth(1)?.parse().ok(),
+                None => self.text(&it["published"])?.parse().ok(),
+            });
+        let mounts =
+            ComposeFile::items(&service["volumes"]).iter().filter_map(|it| match self.text(it) {
+                Some(short) => short
+                    .split_once(':')
+                    .map(|(source, target)| (target.to_owned(), source.to_owned())),
+                None => self.text(&it["target"]).zip(self.text(&it["source"])),
+            });
         let mut mounts: Vec<_> =
             mounts.filter(|it| it.0.starts_with("/docker-entrypoint-initdb.d")).collect();
         mounts.sort();
         let init = mounts
             .iter()
-            .map(|it| self.directory.join(it.1.trim_start_matches("./")))
+            .map(|it| self.file.directory.join(it.1.trim_start_matches("./")))
             .filter(|it| it.exists());
         Some(Container {
             name: name.to_owned(),
             kind,
             hosts: hosts.filter_map(|it| self.text(it)).chain([name.to_owned()]).collect(),
             published: published.collect(),
-            env: self.environment(service).unwrap_or_default(),
+            env: self.environment(name, service).unwrap_or_default(),
             init: init.map(|it| it.display().to_string()).collect(),
         })
     }
@@ -347,14 +297,13 @@ services:
         for (name, text) in [("compose.yml", yaml), (".env", env), ("a.sql", ""), ("b.sql", "")] {
             fs::write(directory.path().join(name), text).unwrap();
         }
-        let compose = Compose::read(
-            &directory.path().join("compose.yml"),
-            &Environment::new(),
-            &mut Variables::default(),
-        )
-        .unwrap();
+        let compose =
+            Compose::read(&directory.path().join("compose.yml"), &[], &Environment::new()).unwrap();
         let written = compose.services[0].env.clone().unwrap();
-        assert_eq!(written["DB"], format!("db:${{file:{}/.env:PORT}}", directory.path().display()));
+        assert_eq!(
+            written["DB"],
+            format!("${{compose:{}/compose.yml:app:DB}}", directory.path().display())
+        );
         let env = Variables::default().values(&written);
         assert_eq!(
             ["DB", "DEBUG", "NAME", "KEY"].map(|it| &env[it]),

@@ -50,11 +50,13 @@ impl FromStr for Selection {
 /// One program.
 #[derive(Clone, Default)]
 pub(super) struct Service {
-    /// What its owner calls it; `program` if it is the only one.
+    /// What its owner calls it; `program` if it is the only one, and no web service with a name.
     pub label: String,
     /// Its machine while it gets probes.
     pub machine: String,
     pub command: Command,
+    /// The same, as the scenario has it.
+    pub written_command: Command,
     /// True if the Compose file has it.
     pub is_defined: bool,
     pub env: Environment,
@@ -188,7 +190,8 @@ pub(super) fn prepare(
     notes: &mut Vec<String>,
 ) -> Result<Vec<Service>, String> {
     let (file, built, mut all) = (&compose.file, compose.built().join(", "), Vec::new());
-    for ((label, command, definition), number) in selected.into_iter().zip(1..) {
+    for ((label, written_command, definition), number) in selected.into_iter().zip(1..) {
+        let command = values.command(&written_command, Path::new(""))?;
         let mut written_env = Environment::new();
         // Otherwise npm calls its registry.
         if Path::new("package.json").exists() && command[0] != "node" {
@@ -208,6 +211,7 @@ pub(super) fn prepare(
             label,
             machine: if number == 1 { HOST.to_owned() } else { format!("{HOST}-{number}") },
             command,
+            written_command,
             is_defined: definition.is_some(),
             env: values.values(&written_env),
             written_env,
