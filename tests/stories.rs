@@ -22,7 +22,14 @@ fn check(mode: &str, values: &[&str], flags: &[&str], code: i32) -> String {
 fn a_running_total_must_survive_a_restart() {
     let flags = ["--only=kill", "--pairs=0", "--fail-fast"];
     let report = check("forgets", &[PAYMENT], &flags, 1);
-    assert_has(&report, &["gets 3 records", "✗ ledger loses work", "but value.balance is"]);
+    assert_has(
+        &report,
+        &["gets 3 records", "✗ ledger writes a wrong value", "but value.balance is"],
+    );
+    // Without an id, only the order of the outputs shows which record has the wrong one.
+    let report = check("publishes", &[PAYMENT], &flags, 1);
+    assert_has(&report, &["✗ ledger writes a wrong value", "instead of", "survives a restart"]);
+    assert!(!report.contains("skipped-as-duplicate") && !report.contains("by-program"), "{report}");
     let flags = [&flags[..], &["--set=groups.ledger.members=1"]].concat();
     assert_has(&check("stores", &[PAYMENT], &flags, 0), &["gets 3 records", "PASS"]);
 }

@@ -125,6 +125,8 @@ pub(crate) struct Receipt {
     pub machine: NodeName,
     pub delivery: Delivery,
     pub effects: BTreeSet<usize>,
+    /// The destinations at which its [turn](crate::turns) is over, by their first effect, each with whether the value was right.
+    pub turns: BTreeMap<usize, bool>,
     /// False once the machine has restarted, has received it again, or has sent it to a retry topic.
     pub is_open: bool,
 }
@@ -265,7 +267,13 @@ impl Ledger {
             earlier.is_open &= earlier.machine != *machine || earlier.delivery != *delivery;
         }
         let (machine, delivery) = (machine.clone(), delivery.clone());
-        receipts.push(Receipt { machine, delivery, effects: BTreeSet::new(), is_open: true });
+        receipts.push(Receipt {
+            machine,
+            delivery,
+            effects: BTreeSet::new(),
+            turns: BTreeMap::new(),
+            is_open: true,
+        });
     }
 
     pub fn on_restart(&mut self, machine: &NodeName) {

@@ -21,6 +21,7 @@
 //! | `judge` | which of those outputs a write is |
 //! | `declared` | the inputs that the output of a hand-written entry names, and the ids that programs declare |
 //! | `repeats` | recognizes a running total that has counted a redelivered record again |
+//! | `turns` | finds the record for which a wrong running total was written |
 //! | `totals` | compares the outputs that belong to no single record |
 //! | `questions` | finds the proposals on which a verdict depends |
 //! | `fold` | applies those to each event, and returns the events that follow |
@@ -40,6 +41,7 @@ mod terms;
 #[cfg(test)]
 mod tests;
 mod totals;
+mod turns;
 
 pub use fold::{Attribution, Derived};
 pub use propose::{Inconclusive, Proposal, hint, propose};

@@ -51,6 +51,9 @@ impl<'a> Seen<'_, 'a> {
             SkippedByProgram if case.contract(of).is_some() => {
                 Some("Find the branch that drops such a record, or the buffer that keeps it.")
             }
+            OutputDiffers if self.is_stateful() && self.attempts() == 0 => Some(
+                "This value depends on earlier records. Keep that state where it survives a restart and a rebalance.",
+            ).filter(|_| self.has_taken_over()),
             HandlerFails if self.is("reordered") => Some(HOLD_BACK),
             ReprocessedAfterRebalance if self.is("reordered") => Some(STOP_WORK),
             NotRevoked => Some(STOP_WORK),
@@ -279,6 +282,26 @@ impl<'a> Seen<'_, 'a> {
     fn entry(&self) -> Option<&Entry> {
         let RecordAt { partition, offset } = self.violation.records.first()?;
         self.case.consumption.group(self.of)?.get(partition)?.get(offset)?.last()
+    }
+
+    /// True if the evidence has a write whose content depends on the earlier records of its key.
+    fn is_stateful(&self) -> bool {
+        let stateful = self.case.contract(self.of).map_or(&[][..], |contract| &contract.stateful);
+        let mut writes =
+            self.events().filter_map(|event| self.case.history.event(event.cause?).kind.output());
+        writes.any(|output| stateful.contains(&output.destination))
+    }
+
+    /// True if another process than the last one in the evidence has received records of the partition before.
+    fn has_taken_over(&self) -> bool {
+        let (case, record) = (self.case, self.violation.records.first());
+        let Some((last, record)) = self.events().last().zip(record) else { return false };
+        let seen =
+            case.consumption.seen_by(self.of).filter(|seen| *seen.partition == record.partition);
+        seen.flat_map(|seen| &seen.entry.delivered).filter(|poll| **poll < last.id).any(|poll| {
+            case.history.event(*poll).node != last.node
+                || case.stop_after(&last.node, *poll).is_some_and(|stop| stop < last.id)
+        })
     }
 
     /// Returns how often the work on the first record failed.

@@ -6,7 +6,11 @@ use retrial_history::{Change, Delivery, Event, Medium, Output, ProgramEvent};
 use retrial_plan::Action;
 
 use super::subject::Subject;
-use crate::{ids::Work, judge::Eligible};
+use crate::{
+    ids::Work,
+    judge::Eligible,
+    turns::{Turn, turn},
+};
 
 impl Subject {
     pub(super) fn on_output(
@@ -130,7 +134,19 @@ impl Subject {
     ) -> Vec<(Work, usize)> {
         let write = &self.ledger.writes[index];
         let (event, output) = (write.event, Arc::clone(&write.output));
-        let reading = self.judge().read(write, eligible);
+        let mut reading = self.judge().read(write, eligible);
+        let is_new = eligible >= Eligible::Caused && index + 1 == self.ledger.writes.len();
+        let owner = reading.effects.last().map(|(work, _)| *work);
+        let own =
+            (is_new && reading.diverted.is_empty()).then(|| turn(&self.judge(), write, owner));
+        if let Some(Turn { receipts, effect, difference }) = own.flatten() {
+            for &(work, receipt) in &receipts {
+                self.ledger.inputs[work].receipts[receipt]
+                    .turns
+                    .insert(effect, difference.is_none());
+            }
+            reading.differing.extend(difference.map(|how| (receipts[0].0, how)));
+        }
         if let Some(reason) = &reading.doubt {
             self.doubt(reason);
         }

@@ -97,3 +97,28 @@ fn a_missing_record_beside_a_changelog_is_a_question_unless_it_is_an_update_of_t
     assert!(is_asked(|number| (11 + number / 2).to_string(), true));
     assert!(is_asked(|number| format!("order-{number}"), false));
 }
+
+#[test]
+fn a_wrong_total_without_an_id_is_compared_with_the_record_whose_turn_it_is() {
+    let total: Program =
+        |number, _| format!("POST key=key-{} total={}", number % 2, 25 + 25 * (number / 2));
+    let plan = plan("");
+    let mut terms = terms(&proposal(&plan, total).contract, total);
+    // These records differ in more than their ids, so the serial run does not show that.
+    Arc::make_mut(&mut terms.setup).stateful = vec!["POST".into()];
+    let terms = Arc::new(terms);
+    let differences = |rest: &str| {
+        let events = fold(&plan, Some(&terms), &(steps(total, &[1, 3], 400) + rest));
+        Vec::from_iter(events.into_iter().filter_map(|event| match event {
+            ProgramEvent::Differed { of, how } => Some(format!("{}: {how}", of.offset)),
+            _ => None,
+        }))
+    };
+    let first = "0; 2; POST key=key-0 total=25";
+    assert_eq!(
+        differences(&format!("{first}; POST key=key-0 total=30")),
+        ["2: total is 30 instead of 50"]
+    );
+    assert_eq!(differences(&format!("{first}; POST key=key-0 total=25")), [""; 0]);
+    assert_eq!(differences("0; 2; POST key=key-0 total=50"), [""; 0]);
+}

@@ -42,7 +42,7 @@ pub(crate) use order::{why_duplicated, why_out_of_order};
 pub(crate) use programs::{
     or_overtaking, why_acked_in_vain, why_committed, why_copies_done, why_done_late,
     why_dropped_by_program, why_not_logged, why_output_differs, why_output_missing,
-    why_row_missing,
+    why_row_missing, why_value_recurs,
 };
 pub(crate) use repeated::{Completion, Repetition, RepetitionCause, why_repeated_work};
 pub(crate) use shares::ShareCase;

@@ -141,35 +141,61 @@ pub(crate) fn why_row_missing(
 }
 
 /// Returns why a record lacks this effect although the group wrote to its destination: the content is not the contract's.
-/// If the member stopped before it had moved on, that may only have been an intermediate state.
+/// If the member stopped before it had moved on, an entry of a store may only have been in an intermediate state.
 pub(crate) fn why_output_differs(
     case: &Case<'_>,
     group: &str,
-    place: Place<'_>,
+    (place, entry): (Place<'_>, &Entry),
     effect: usize,
+    missed: &Missed<'_>,
 ) -> Option<Reason> {
     case.contract(group)?;
     let differing = case.events_of_members(group, ..).filter_map(|event| {
-        let ProgramEvent::Differed { of, how } = event.kind.program()? else { return None };
+        let ProgramEvent::Differed { of, .. } = event.kind.program()? else { return None };
         let (of, output) = (
             case.consumption.original_delivery(group, of),
             case.history.event(event.cause?).kind.output()?,
         );
         ((&of.partition, of.offset) == place
             && case.is_at(group, effect, Some(&output.destination)))
-        .then_some((event, output, how))
+        .then_some((event, output))
     });
-    let (event, output, how) = differing.max_by_key(|it| it.0.id)?;
-    let is_last_word =
-        output.change == Change::Append || case.stop_after(&event.node, event.id).is_none();
-    let says = format!(
-        "{} wrote {} to {}, but {how}",
-        event.node,
-        at(place.0, place.1),
-        output.destination
-    );
+    let (event, output) = differing.max_by_key(|(event, _)| event.id)?;
+    // A right output that is in no log explains more, unless the program has sent this one in its place.
+    let has_replaced = entry.outputs.iter().all(|right| case.sent(right) < Some(event.id))
+        && output.record.as_ref().is_none_or(|record| is_visible(case, record));
+    if !has_replaced && why_output_missing(case, group, entry, missed.passed).is_some() {
+        return None;
+    }
+    let is_last_word = output.change == Change::Append
+        || output.record.as_ref().is_some_and(|record| is_visible(case, record))
+        || case.stop_after(&event.node, event.id).is_none()
+        || (missed.delivered < Some(event.id)
+            && why_dropped_by_program(case, group, place, entry, missed).is_some());
     (is_last_word && case.has_passed(group, place.0, place.1))
-        .then(|| Reason::new(Cause::OutputDiffers, [Evidence::new(event.id, says)]))
+        .then(|| Reason::new(Cause::OutputDiffers, describe_difference(case, group, event)))
+}
+
+/// Returns the wrong value of a `Differed` event, with the expected one.
+fn describe_difference(case: &Case<'_>, group: &str, event: &Event) -> Option<Evidence> {
+    let ProgramEvent::Differed { of, how } = event.kind.program()? else { return None };
+    let of = case.consumption.original_delivery(group, of);
+    let destination = &case.history.event(event.cause?).kind.output()?.destination;
+    let place = at(&of.partition, of.offset);
+    Some(Evidence::new(
+        event.id,
+        format!("{} wrote {place} to {destination}, but {how}", event.node),
+    ))
+}
+
+/// Returns why a record seems to be completed again at this event, if that is the wrong value of another record.
+pub(crate) fn why_value_recurs(case: &Case<'_>, group: &str, done: EventId) -> Option<Reason> {
+    let write = case.history.causes(done).find(|cause| cause.kind.output().is_some())?;
+    let mut later = case.events_of_members(group, write.id..done);
+    let difference = later.find_map(|event| {
+        describe_difference(case, group, event).filter(|_| event.cause == Some(write.id))
+    })?;
+    Some(Reason::new(Cause::OutputDiffers, [difference]))
 }
 
 /// Replaces the reason why a program has dropped a record, if a record that it follows was not processed by then.

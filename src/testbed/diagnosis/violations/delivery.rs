@@ -14,7 +14,7 @@ use crate::causes::{
     Completion, Missed, Repetition, RepetitionCause, describe_end, describe_event,
     describe_stopped, evidence_of, or_overtaking, why_committed, why_copies_done,
     why_dropped_by_program, why_lost_first, why_output_differs, why_output_missing,
-    why_repeated_work, why_row_missing, why_stalled, why_unprocessed,
+    why_repeated_work, why_row_missing, why_stalled, why_unprocessed, why_value_recurs,
 };
 
 pub(super) fn verb(measure: Measure) -> &'static str {
@@ -37,6 +37,8 @@ struct Repetitions<'i, 'a> {
     offsets: Vec<Offset>,
     first: Repetition<'i>,
     why: RepetitionCause<'i, 'a>,
+    /// Takes precedence over that.
+    wrong_value: Option<Reason>,
 }
 
 pub(super) fn repeated(case: &Case<'_>, group: &str, all: &[Repeated<'_>]) -> Vec<Violation> {
@@ -48,10 +50,16 @@ pub(super) fn repeated(case: &Case<'_>, group: &str, all: &[Repeated<'_>]) -> Ve
         let done = done.map(|event| Completion::of(case, record.entry, event));
         let first = Repetition { group, partition, offset, done };
         let why = why_repeated_work(case, first);
-        let key = (partition, why.cause, done[1].poll);
+        let wrong_value =
+            case.contract(group).and_then(|_| why_value_recurs(case, group, done[1].event));
+        let key = (
+            partition,
+            wrong_value.as_ref().map_or(why.cause, |reason| reason.cause),
+            done[1].poll,
+        );
         groups
             .entry(key)
-            .or_insert(Repetitions { offsets: Vec::new(), first, why })
+            .or_insert(Repetitions { offsets: Vec::new(), first, why, wrong_value })
             .offsets
             .push(offset);
     }
@@ -109,8 +117,10 @@ pub(super) fn unprocessed<'a>(
                 copies.iter().find_map(|copy| why_row_missing(case, copy.entry, None))
             })
             .or_else(|| why_lost_first(case, record, &missed))
+            .or_else(|| {
+                why_output_differs(case, group, ((partition, offset), entry?), effect, &missed)
+            })
             .or_else(|| why_output_missing(case, group, entry?, missed.passed))
-            .or_else(|| why_output_differs(case, group, (partition, offset), effect))
             .or_else(|| why_dropped_by_program(case, group, (partition, offset), entry?, &missed))
             .map(|reason| match entry {
                 Some(entry) => or_overtaking(case, group, entry, missed.passed, reason),
@@ -137,6 +147,9 @@ pub(super) fn unprocessed<'a>(
     });
     let effects = case.history.setup.groups.get(group).map_or(&[][..], |it| &it.effects);
     let named = others.chain(passed).map(|(effect, violation)| match effects {
+        _ if violation.cause == Cause::OutputDiffers => {
+            Violation { what: violation.why[0].says.clone(), ..violation }
+        }
         [_, _, ..] => {
             let lacks = if case.contract(group).is_some() {
                 "an output is missing from"
@@ -191,8 +204,9 @@ impl<'i, 'a> Describer<'i, 'a> {
     }
 
     fn repetition(&self, repeated: Repetitions<'_, '_>) -> Violation {
-        let Repetitions { offsets, first: Repetition { partition, done, .. }, why } = repeated;
-        let reason = why.reason(self.case, self.group);
+        let Repetitions { offsets, first: Repetition { partition, done, .. }, why, wrong_value } =
+            repeated;
+        let reason = wrong_value.unwrap_or_else(|| why.reason(self.case, self.group));
         let lost = ranges(offsets.iter().map(|offset| offset.0));
         let [first, again] = done.map(|completion| self.case.history.event(completion.event));
         let what = format!("{} {} {partition}@{lost} more than once", self.group, self.verb);
