@@ -1,12 +1,13 @@
 //! Finds the faults that preceded a violation of a real program, and the errors that the program printed.
 //!
 //! These are facts, and have no part in the cause. An error is recognised in any language and log format: it is a line
-//! of a shape that no program printed before the first fault.
+//! of a shape that no program printed before the first fault, unless its level says that it is routine.
 
 use retrial_history::{ClientEvent, Event, EventId, PROGRAM_FAILED, ProgramEvent};
-use retrial_invariants::{Evidence, Violation};
+use retrial_invariants::{Evidence, Violation, ranges};
 use retrial_model::{END, machine_of};
 use retrial_plan::{Cause, RecordAt};
+use retrial_types::Offset;
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::{case::Case, causes::evidence_of, faults::Fault};
@@ -14,6 +15,27 @@ use crate::{case::Case, causes::evidence_of, faults::Fault};
 /// The most printed lines in the evidence of one violation, and the most characters of each.
 const MAX_LINES: usize = 3;
 const MAX_CHARS: usize = 240;
+
+/// The levels of log4j, Python, Go, PostgreSQL and MySQL. PostgreSQL's details follow a line that has the error itself.
+const ROUTINE: [&str; 15] = [
+    "trace",
+    "debug",
+    "dbg",
+    "fine",
+    "info",
+    "inf",
+    "information",
+    "note",
+    "notice",
+    "LOG",
+    "STATEMENT",
+    "CONTEXT",
+    "DETAIL",
+    "HINT",
+    "QUERY",
+];
+const SEVERE: [&str; 9] =
+    ["warn", "wrn", "warning", "err", "error", "severe", "critical", "fatal", "panic"];
 
 /// A printed line.
 pub(crate) struct Line<'a> {
@@ -23,7 +45,8 @@ pub(crate) struct Line<'a> {
     first: EventId,
 }
 
-/// Returns the lines of all real programs in order, except for their effects and the indented lines of stack traces.
+/// Returns the lines of all real programs in order, except for their effects, their routine logging and the indented lines of
+/// stack traces.
 pub(crate) fn printed_lines<'a>(case: &Case<'a>) -> Vec<Line<'a>> {
     let mut events: Vec<&Event> =
         case.real_machines().flat_map(|it| case.events_on(it, ..)).collect();
@@ -35,11 +58,76 @@ pub(crate) fn printed_lines<'a>(case: &Case<'a>) -> Vec<Line<'a>> {
     let mut shapes = HashMap::default();
     let lines = events.into_iter().filter(|it| !effects.contains(&it.id)).filter_map(|event| {
         let ProgramEvent::Printed { line } = event.kind.program()? else { return None };
-        let shape = Some(shape_of(line))
-            .filter(|it| !it.is_empty() && !line.starts_with("  ") && !line.starts_with('\t'))?;
+        let shape = Some(shape_of(line)).filter(|shape| {
+            !shape.is_empty()
+                && !is_routine(line)
+                && !line.starts_with("  ")
+                && !line.starts_with('\t')
+        })?;
         Some(Line { event, text: line, first: *shapes.entry(shape).or_insert(event.id) })
     });
     lines.collect()
+}
+
+/// True if the level of a line is below a warning, or if it is about Retrial's own objects in a database.
+fn is_routine(line: &str) -> bool {
+    /// A level is among the first words, after the time and the thread.
+    const WORDS: usize = 8;
+    let is_in = |levels: &[&str], word: &str| {
+        levels.contains(&word) || levels.contains(&&*word.to_lowercase())
+    };
+    let words = line.split(|letter: char| !letter.is_alphabetic()).filter(|word| word.len() > 2);
+    let level = words.take(WORDS).find(|word| is_in(&ROUTINE, word) || is_in(&SEVERE, word));
+    // In a sentence, `info` or `note` is no level.
+    let is_marked = |level: &str| {
+        !level.contains(char::is_lowercase)
+            || [
+                format!("[{level}]"),
+                format!("={level} "),
+                format!(":\"{level}\""),
+                format!(": \"{level}\""),
+            ]
+            .iter()
+            .any(|marked| line.contains(marked))
+            || line.starts_with(&format!("{level}: "))
+    };
+    // librdkafka begins with the level of syslog, Redis marks it after the time, and MongoDB has a letter for it.
+    let is_of_redis = line.split(' ').nth(5).is_some_and(|mark| [".", "-", "*"].contains(&mark))
+        && line.split(' ').next().is_some_and(|role| {
+            role.ends_with(":M") || role.ends_with(":S") || role.ends_with(":C")
+        });
+    level.is_some_and(|level| is_in(&ROUTINE, level) && is_marked(level))
+        || ["%5|", "%6|", "%7|"].iter().any(|level| line.starts_with(level))
+        || is_of_redis
+        || line.contains(r#""s":"I""#)
+        || line.contains("_retrial_")
+}
+
+/// Returns the gap in the offsets that precedes the first record of a violation, if the group has not finished that.
+fn gap_before(case: &Case<'_>, group: &str, violation: &Violation) -> Option<Evidence> {
+    let RecordAt { partition, offset } = violation.records.first()?;
+    let (entries, log) =
+        (case.consumption.group(group)?.get(partition)?, case.logs.get(partition)?);
+    let entry = entries.get(offset).and_then(|here| here.last());
+    let (previous, before) = entries.iter().take_while(|(earlier, _)| *earlier < offset).last()?;
+    let between = log.between(Offset(previous.0 + 1), *offset);
+    if previous.0 + 1 == offset.0
+        || entry.is_some_and(|entry| !entry.processed.is_empty())
+        || between.iter().any(|record| case.may_read(group, partition, record.offset))
+    {
+        return None;
+    }
+    let poll = entry.into_iter().chain(before.last()).find_map(|entry| entry.delivered.first())?;
+    let what = match between {
+        [] if log.is_complete() => "transaction markers",
+        [] => "transaction markers or deleted records",
+        _ => "an aborted transaction",
+    };
+    let gap = ranges(previous.0 + 1..offset.0);
+    Some(Evidence::new(
+        *poll,
+        format!("{partition} has a gap before offset {offset}: {what} at {gap}"),
+    ))
 }
 
 /// Returns the words of a line that have no digit. Times, ids and addresses have one.
@@ -48,7 +136,7 @@ fn shape_of(line: &str) -> String {
     words.filter(|it| !it.contains(char::is_numeric)).collect()
 }
 
-/// Returns the faults and errors around a violation of `of` that its evidence does not have yet.
+/// Returns the faults, the gap in the offsets and the errors around a violation of `of` that its evidence does not have yet.
 pub(crate) fn context_of(
     case: &Case<'_>,
     lines: &[Line<'_>],
@@ -84,7 +172,8 @@ pub(crate) fn context_of(
         });
     let exit = exit.filter(|_| !violation.why.iter().any(|it| it.says.contains(message)));
     let faults = faults.iter().filter(|it| !is_shown(case, violation, it)).map(|it| it.event);
-    faults.chain(exit).map(|it| evidence_of(case, it)).chain(errors).collect()
+    let gap = gap_before(case, of, violation);
+    faults.chain(exit).map(|it| evidence_of(case, it)).chain(gap).chain(errors).collect()
 }
 
 /// Selects the first lines, preferring those that earlier faults did not provoke, and the last one before the harm was

@@ -693,6 +693,9 @@ impl fmt::Display for Action {
             Action::AddPartitions { topic, partitions } => {
                 write!(f, "give topic {topic} {partitions} partitions")
             }
+            Action::AlterConfig { topic, config, replace: true } if config.is_empty() => {
+                write!(f, "reset the settings of topic {topic}")
+            }
             Action::AlterConfig { topic, config, replace } => {
                 let only = if *replace { "only " } else { "" };
                 write!(f, "set {only}{} of topic {topic}", listed(config))

@@ -59,6 +59,13 @@ const CONTEXT: &str = "
     = skipped-by-program billing effect-at-least-once 0@1
     + reset billing/1 -> db
     + billing/1 printed: Verbindung 2 verloren
+    Routine logging is left out, and so are Retrial's own objects.
+    * billing/2 prints anderswo => billing/1 prints 10:05 INFO [main] Revoke partitions; billing/1 prints %6|1.5|FAIL|rdkafka Disconnected
+    * billing/1 prints Verbindung 3 verloren => billing/1 prints ERROR: syntax error at _retrial_fail_calls; billing/1 prints no info on it
+    = skipped-by-program billing effect-at-least-once 0@1
+    + reset billing/1 -> db
+    + billing/1 printed: Verbindung 2 verloren
+    + billing/1 printed: no info on it
     Of many lines, the new ones and the last count.
     * billing/2 prints anderswo => billing/1 prints a; billing/1 prints b; billing/1 prints c; billing/1 prints d
     = skipped-by-program billing effect-at-least-once 0@1
@@ -66,6 +73,16 @@ const CONTEXT: &str = "
     + billing/1 printed: a
     + billing/1 printed: b
     + billing/1 printed: d
+
+    # a record is lost after a gap in the offsets
+    is-a-program
+    shop acks 0 2
+    billing/1 polls 0 2
+    billing/1 processes 0
+    billing/1 commits 3
+    log 0 2
+    = skipped-by-program billing effect-at-least-once 0@2
+    + orders-0 has a gap before offset 2: transaction markers or deleted records at 1
 
     # a duplicate follows an exit, which is no fault
     is-a-program

@@ -46,6 +46,25 @@ fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     [&[tag][..], &(body.len() as u32 + 4).to_be_bytes(), &body].concat()
 }
 
+/// Returns the fields of an error without the frames of Retrial's triggers and of its sleep. Clients print those as `CONTEXT`.
+fn without_own_frames(body: &[u8], sleeps: bool) -> Vec<u8> {
+    let fields = body.split_inclusive(|byte| *byte == 0).flat_map(|field| {
+        let Some(context) = field.strip_prefix(b"W") else { return field.to_vec() };
+        let context = String::from_utf8_lossy(context);
+        let frames = Vec::from_iter(context.split_inclusive('\n'));
+        // The innermost frame comes first, and Retrial's functions call none of the program's.
+        let is_own = |frame: &&str| {
+            frame.contains("_retrial_") || (sleeps && frame.contains("inline_code_block"))
+        };
+        match frames.iter().rposition(is_own).map(|last| frames[last + 1..].concat()) {
+            None => field.to_vec(),
+            Some(outer) if outer.is_empty() => Vec::new(),
+            Some(outer) => format!("W{outer}").into_bytes(),
+        }
+    });
+    fields.collect()
+}
+
 impl<'r> Faults<'r> {
     pub fn new(server: &'r Server, client: &'r str) -> Self {
         let (statements, is_in_block, has_written, is_aborted, sleeps) = Default::default();
@@ -132,6 +151,9 @@ impl<'r> Faults<'r> {
             (b'E', body) if body.windows(INVALID.len()).any(|it| it == INVALID) => {
                 return to.extend(encode(b'E', &[DEADLOCK]));
             }
+            (b'E', body) => {
+                return to.extend(encode(b'E', &[&without_own_frames(body, self.sleeps)]));
+            }
             (b'C', b"DO\0") if self.sleeps => return,
             (b'Z', status) => {
                 (self.open, self.sleeps) = (self.open.saturating_sub(1), false);
@@ -143,5 +165,21 @@ impl<'r> Faults<'r> {
             _ => {}
         }
         to.extend(message);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_has_only_the_programs_own_frames() {
+        let own = "SQL statement \"insert\"\nPL/pgSQL function information_schema._retrial_write(text) line 4";
+        let users = "PL/pgSQL function audit() line 3";
+        let shown =
+            |context: &str| without_own_frames(format!("Mfull\0W{context}\0\0").as_bytes(), false);
+        assert_eq!(shown(own), b"Mfull\0\0");
+        assert_eq!(shown(users), format!("Mfull\0W{users}\0\0").as_bytes());
+        assert_eq!(shown(&format!("{own}\n{users}")), shown(users));
     }
 }
