@@ -2,7 +2,8 @@
 const { bug, kafka, ledger, sleep } = require('./service')
 
 async function main() {
-  const producer = kafka.producer({ idempotent: !bug, retry: { retries: 100, maxRetryTime: 2000 } })
+  // KafkaJS retries a timeout on the same connection. If that is dead, it must give up sooner than TCP does.
+  const producer = kafka.producer({ idempotent: !bug, retry: { retries: 15, maxRetryTime: 2000 } })
   await producer.connect()
   for (let id = 0; id < 60; id++) {
     const key = `customer-${id % 5}`

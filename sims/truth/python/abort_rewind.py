@@ -6,7 +6,9 @@ import os
 from confluent_kafka import Producer, TopicPartition
 from service import BROKERS, BUG, join, look_up, messages
 
-producer = Producer({**BROKERS, "transactional.id": os.environ["MEMBER"], "transaction.timeout.ms": 10000})
+# After a re-bootstrap, librdkafka 2.16 may wait for ever for its discarded handle of the group's coordinator.
+producer = Producer({**BROKERS, "transactional.id": os.environ["MEMBER"], "transaction.timeout.ms": 10000,
+                     "metadata.recovery.strategy": "none"})
 producer.init_transactions()
 consumer = join({"enable.auto.commit": False})
 for message in messages(consumer):

@@ -18,6 +18,8 @@ import (
 func unreadErrors() {
 	config := saramaConfig()
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
+	// By default, added partitions may wait twenty minutes: one timer refreshes the metadata, and another reads it.
+	config.Metadata.RefreshFrequency = time.Minute
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Producer.Return.Successes = true
 	config.Producer.Retry.Max = 5
