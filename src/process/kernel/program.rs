@@ -214,6 +214,8 @@ pub struct StackDump {
     pub runtime: Runtime,
     /// What the runtime has printed, or gdb for native code, or else why nothing has. It is empty for Node.js.
     pub text: Result<String, String>,
+    /// The machine path of its executable.
+    pub executable: PathBuf,
     /// Its threads.
     pub threads: Vec<DumpedThread>,
     /// The machine paths of [`MachineFiles::source`] and of its parents, nearest first.
@@ -231,7 +233,7 @@ pub struct DumpedThread {
     pub tid_address: u64,
     /// True if the inspection became due during its system call.
     pub is_caller: bool,
-    /// True if it waits on a futex.
+    /// True if it is in futex(2).
     pub is_parked: bool,
 }
 

@@ -10,7 +10,7 @@
 //!
 //! The simulation stands still meanwhile. Only the threads that a runtime needs get a turn, so the others stay where they are.
 
-use std::process::Stdio;
+use std::{path::PathBuf, process::Stdio};
 
 use retrial_trap::{Module, Pid};
 
@@ -103,6 +103,8 @@ impl Scheduler {
     fn dump(&mut self, process: Pid, probe: Probe, caller: Option<Pid>) -> StackDump {
         let own = self.kernel.tasks.threads.iter().filter(|thread| thread.process == process);
         let mut threads: Vec<_> = own.map(|thread| describe(thread, caller)).collect();
+        let link = PathBuf::from(format!("/proc/{process}/exe"));
+        let executable = self.kernel.sandbox.path_of(&link).unwrap_or_default();
         let (runtime, text) = match probe {
             Probe::Python { fatal_error } => {
                 (Runtime::Python, self.ask_python(process, caller, fatal_error))
@@ -123,7 +125,13 @@ impl Scheduler {
             Stop::Limit(why) => why,
             Stop::Host(Errno(error)) => std::io::Error::from_raw_os_error(error).to_string(),
         });
-        StackDump { runtime, text, threads, directories: Sandbox::project_directories() }
+        StackDump {
+            runtime,
+            text,
+            executable,
+            threads,
+            directories: Sandbox::project_directories(),
+        }
     }
 
     /// Returns the index of this thread of a process, or else of its oldest.
@@ -248,6 +256,10 @@ fn describe(thread: &Thread, caller: Option<Pid>) -> DumpedThread {
         host_id: thread.id,
         tid_address: thread.clear_child_tid.address(),
         is_caller: Some(thread.id) == caller,
-        is_parked: matches!(&thread.state, ThreadState::Blocked(_, wait) if matches!(wait.on, On::Futex(_))),
+        is_parked: matches!(
+            &thread.state,
+            ThreadState::Blocked(call, _) | ThreadState::Runnable(call, _)
+                if i64::from(call.number) == libc::SYS_futex
+        ),
     }
 }
