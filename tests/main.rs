@@ -23,6 +23,7 @@ mod hang_guard;
 mod hostile;
 #[cfg(target_os = "linux")]
 mod jvm;
+mod lines;
 mod linux;
 mod log_crashes;
 mod mongodb;

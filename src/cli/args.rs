@@ -214,7 +214,7 @@ pub(super) struct Check {
     #[arg(long, value_name = "TEXT", help_heading = REQUIREMENTS)]
     pub malformed: Option<String>,
 
-    /// Inject only these faults, by their names in the report: kill,reset
+    /// Inject only these faults, by their names in --verbose: kill,reset
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', help_heading = SEARCH)]
     pub only: Vec<Fault>,
 
@@ -324,6 +324,14 @@ pub(super) struct Run {
     /// Print the standard output and standard error of real programs, with time and machine
     #[arg(long)]
     pub logs: bool,
+
+    /// Replay a violation up to the moment that explains it, and print the program's line and the stacks of all its threads
+    #[arg(long, conflicts_with_all = ["seeds", "json", "real_time"])]
+    pub stacks: bool,
+
+    /// Also run this query on PostgreSQL or MariaDB at that moment, and print its rows
+    #[arg(long, value_name = "SQL", requires = "stacks")]
+    pub query: Option<String>,
 
     /// Write every event to this file, for `retrial replay`
     #[arg(long, value_name = "FILE", conflicts_with = "seeds")]

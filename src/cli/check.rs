@@ -12,7 +12,10 @@ use retrial_check::{
     finding_text,
 };
 use retrial_env::Lock;
-use retrial_harness::report::{CheckReport, Conclusion, Finding, Severity, Shard, Status};
+use retrial_harness::report::{
+    CheckReport, Conclusion, Finding, Location, Severity, Shard, Status,
+};
+use retrial_locate::locate;
 use retrial_plan::{Plan, TextTemplate};
 use retrial_report::{Tone, fit, quoted};
 use retrial_scenario::{Acceptance, Scenario, to_toml, toml_key};
@@ -29,6 +32,7 @@ use super::{
     outputs,
     page::{RecordedRun, run_one},
     results::{Programs, Results},
+    sarif::sarif,
     scenarios, secrets,
     streams::{Destination, Streams},
     sweep::threads,
@@ -45,6 +49,7 @@ const DRAFT_HEADER: &str =
 const PAGE: &str = "report.html";
 const JSON: &str = "report.json";
 const JUNIT: &str = "junit.xml";
+const SARIF: &str = "report.sarif";
 
 /// The most findings whose trials are repeated for the page. The others show only their evidence.
 const MAX_PAGE_RUNS: usize = 8;
@@ -192,7 +197,7 @@ fn discard_old_reports(args: &Check, streams: &Streams) -> anyhow::Result<()> {
     if let Some(out) = &args.out {
         let results = Results::at(out)?;
         results.clear(args.file.as_slice());
-        results.path(PAGE).and(results.path(JSON))?;
+        results.path(PAGE).and(results.path(JSON)).and(results.path(SARIF))?;
         results.write(&results.path(JUNIT)?, &junit.xml(Duration::ZERO)?)?;
     }
     args.html.as_deref().map(|it| outputs::clear(it, outputs::Kind::Page)).transpose()?;
@@ -460,16 +465,23 @@ impl Session<'_> {
         );
         let has_page =
             args.html.is_some() || args.out.is_some() || report.result != Conclusion::Pass;
-        let shown = outcome.findings.iter().take(if has_page { MAX_PAGE_RUNS } else { 0 });
-        let (plans, threads) =
-            (Vec::from_iter(shown.map(|finding| Arc::new(finding.plan()))), threads(args.jobs));
+        let shown = outcome.findings.iter().zip(&report.findings);
+        let shown = shown.take(if has_page { MAX_PAGE_RUNS } else { 0 }).map(|(finding, shown)| {
+            let cause = shown.cause.clone().filter(|_| shown.severity == Severity::Failure);
+            (Arc::new(finding.plan()), cause)
+        });
+        let (plans, threads) = (Vec::from_iter(shown), threads(args.jobs));
         let runs = limits.run(
             streams,
             move |updates| page_runs(&plans, threads, &updates),
             |_, _| String::new(),
         );
         limits.interrupt.finish();
-        let saved = self.save(outcome, &mut report, &runs.unwrap_or_default(), streams);
+        let (runs, locations): (Vec<_>, Vec<_>) = runs.into_iter().flatten().unzip();
+        for (finding, location) in report.findings.iter_mut().zip(locations) {
+            finding.location = location;
+        }
+        let saved = self.save(outcome, &mut report, &runs, streams);
         print(&report, saved, args, streams)
     }
 
@@ -557,7 +569,7 @@ fn announcement(finding: &Finding, limits: &Limits, streams: &Streams) -> String
     format!("{label} [{seconds:5.1}s] {} under {under}\n{details}", finding.title)
 }
 
-/// Writes a report as JUnit XML, as a page and as JSON, and adds the path of the page to it.
+/// Writes a report as JUnit XML, as a page, as SARIF and as JSON, and adds the path of the page to it.
 fn save_report(
     report: &mut CheckReport,
     runs: &[RecordedRun],
@@ -577,20 +589,27 @@ fn save_report(
         write(PAGE, args.html.as_deref(), &check_page(report, runs))?;
         report.page = Some(file.display().to_string());
     }
+    write(SARIF, None, &sarif(report))?;
     write(JSON, None, &(serde_json::to_string(report)? + "\n"))
 }
 
-/// Repeats the trials of findings, for the page.
-fn page_runs(plans: &[Arc<Plan>], threads: usize, updates: &Updates) -> Vec<RecordedRun> {
+/// Repeats the trials of findings, for the page. Of those with a cause, it locates the violation of that cause.
+fn page_runs(
+    findings: &[(Arc<Plan>, Option<String>)],
+    threads: usize,
+    updates: &Updates,
+) -> Vec<(RecordedRun, Option<Location>)> {
+    let trials = findings.len() + findings.iter().filter(|(_, cause)| cause.is_some()).count();
     let _ = updates.status(
-        "repeating the findings for the page",
-        Estimate::Roughly(2 * plans.len().div_ceil(threads) as u32),
+        "replaying the findings for their source lines",
+        Estimate::Roughly(2 * trials.div_ceil(threads) as u32),
     );
     let runs = Lock::new(BTreeMap::new());
-    let run = |(index, plan): &(usize, &Arc<Plan>)| {
+    let run = |(index, (plan, cause)): &(usize, &(Arc<Plan>, Option<String>))| {
         let run = run_one(plan, None, plan.run.seed);
-        runs.lock().insert(*index, run);
+        let state = cause.as_ref().and_then(|cause| locate(plan, &run.0.trial, Some(cause), None));
+        runs.lock().insert(*index, (run, state.map(|state| state.location)));
     };
-    retrial_trial::sweep(&Vec::from_iter(plans.iter().enumerate()), threads, run, |_, ()| {});
+    retrial_trial::sweep(&Vec::from_iter(findings.iter().enumerate()), threads, run, |_, ()| {});
     runs.into_inner().into_values().collect()
 }

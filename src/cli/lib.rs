@@ -53,6 +53,7 @@ mod progress;
 mod replay;
 mod results;
 mod run;
+mod sarif;
 mod scenarios;
 mod secrets;
 mod separator;

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use retrial_checker::Trial;
+use retrial_locate::{State, locate};
 use retrial_report::{
-    BASE, Notices, REAL_TIME, RELEASE, Tally, closing, difference, logs, trial_page, variant_line,
-    write_trace,
+    BASE, Notices, REAL_TIME, RELEASE, Tally, Tone, closing, difference, logs, trial_page,
+    variant_line, write_trace,
 };
 use retrial_scenario::Problems;
 use retrial_trial::Release;
@@ -104,6 +105,9 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
     streams.eprint(&streams.consent.unused(&plans))?;
     if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_broker_bugs()) {
         streams.eprint("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
+    }
+    if args.stacks && !is_full_report(args) {
+        bail!("--stacks needs exactly one scenario file");
     }
     if args.ask && !is_full_report(args) {
         bail!("--ask needs exactly one scenario file and one seed");
@@ -238,6 +242,9 @@ fn report_in_full(
         } else {
             streams.print(&variant_line(&report, about, width, &layout))?;
         }
+        if args.stacks && ran.is_empty() {
+            streams.print(&layout.finish(stacks(case, &report.trial, args.query.as_deref())))?;
+        }
         let mut own_exit = Exit::of_trial(&report.trial);
         if args.twice {
             own_exit = own_exit.worst(repeat(case, &report.trial, &mut tally, streams)?);
@@ -268,6 +275,31 @@ fn report_in_full(
         junit.write(file, began.elapsed())?;
     }
     Ok(exit)
+}
+
+/// Returns the text of `--stacks`.
+fn stacks(case: &Case, trial: &Trial, query: Option<&str>) -> String {
+    let Some(State { location, threads, results }) = locate(&case.plan, trial, None, query) else {
+        return "\nNo stacks: no call and no stall of a real program explains a violation of this trial.\n".into();
+    };
+    let mut text = format!("\n{location}");
+    for thread in threads {
+        text += &format!("\n    {}\n", Tone::Strong.paint(&thread.name));
+        text.extend(thread.lines().map(|frame| format!("        {frame}\n")));
+    }
+    if query.is_some() && results.is_empty() {
+        text += "\n    The query was not run: the scenario has neither PostgreSQL nor MariaDB.\n";
+    }
+    for (server, result) in results {
+        let rows = result.unwrap_or_else(|error| error);
+        text += &format!(
+            "\n    {}\n",
+            Tone::Strong.paint(&format!("The rows of the query on {server}"))
+        );
+        let rows = if rows.is_empty() { "no rows" } else { &rows };
+        text.extend(rows.lines().map(|row| format!("        {row}\n")));
+    }
+    text + "\n"
 }
 
 /// Writes the files of `--trace` and `--html`.

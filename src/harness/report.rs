@@ -219,12 +219,52 @@ pub struct Finding {
     pub at: Option<f64>,
     /// The events that led to it, one line each, with their times.
     pub evidence: Vec<String>,
+    /// Where the program was. Only a finding that fails the check has one, and only if a moment of the program explains it.
+    #[serde(default)]
+    pub location: Option<Location>,
     /// The remedy if one is known, or why the verdict is unknown.
     pub advice: Option<String>,
     /// The scenario file that repeats it. A check that passes writes one only with `--out`.
     pub file: Option<String>,
     /// The shell command that runs that file.
     pub command: Option<String>,
+}
+
+/// Where a program was at a moment that explains a finding. It comes from a replay, and has no part in the verdict.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Location {
+    /// The moment: `billing/1 commits past unfinished work`. If no line is known, it also says why.
+    pub what: String,
+    /// Its virtual time, in seconds.
+    pub at: f64,
+    /// The line in the program's own code, and then those that have called it. Empty if no line is known.
+    pub code: Vec<Code>,
+    /// All frames of that thread, with those of libraries, innermost first.
+    pub stack: Vec<String>,
+}
+
+/// A line of a program's own source.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Code {
+    /// Its path from the directory in which Retrial ran, or an absolute one.
+    pub file: String,
+    /// From 1.
+    pub line: u32,
+    /// As the runtime names it.
+    pub function: String,
+    /// The text of the line, without indentation.
+    pub source: String,
+}
+
+/// Writes the moment, and below that its innermost lines.
+impl fmt::Display for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const MAX_LINES: usize = 4;
+        writeln!(f, "    where   {:.3}s  {}", self.at, self.what)?;
+        self.code.iter().take(MAX_LINES).try_for_each(|Code { file, line, function, source }| {
+            writeln!(f, "            {file}:{line} in {function}\n                {source}")
+        })
+    }
 }
 
 /// Something that was not tested, or that violates a contract unless it is intended.
@@ -418,6 +458,7 @@ impl fmt::Display for Finding {
         writeln!(f, "    first   {}", self.trigger)?;
         self.violation.iter().try_for_each(|it| writeln!(f, "    result  {it}"))?;
         self.evidence.iter().try_for_each(|it| writeln!(f, "           {it}"))?;
+        self.location.iter().try_for_each(|location| location.fmt(f))?;
         self.advice.iter().try_for_each(|it| writeln!(f, "    →  {it}"))?;
         self.command.iter().try_for_each(|it| writeln!(f, "    {it}"))
     }

@@ -52,6 +52,19 @@ const Log = ({ run, event }) => {
   </section>`;
 };
 
+/** The lines of the program's own code at the moment of the finding, and the whole stack of that thread. */
+const Where = ({ location }) => html`<section class="card where">
+  <header><h2>Where</h2><span>${plain(location.what)}, at ${location.at.toFixed(3)}s</span></header>
+  <div class="beside">
+    <ol aria-label="Own code">
+      ${location.code.map(
+        ({ file, line, function: name, source }) => html`<li><b>${file}:${line}</b> in ${plain(name)}<pre>${plain(source)}</pre></li>`,
+      )}
+    </ol>
+    <ol tabindex="0" aria-label="Stack">${location.stack.map((frame) => html`<li><samp>${plain(frame)}</samp></li>`)}</ol>
+  </div>
+</section>`;
+
 /** `start` is the event that the address names, if any. `link` returns the address of an event. `named` is the affected record. */
 const Trial = ({ run, start, link, named }) => {
   const [event, setEvent] = useState(run.events[start] ? start : run.scenes[run.opens][0]);
@@ -154,6 +167,7 @@ export const FindingView = ({ index, row, column, event }) => {
       <${Fact} name="This trial">${finding.trigger}<//>
       <${Fact} name="Replay">${finding.command && html`<${Command} command=${finding.command} />`}<//>
     </dl>
+    ${finding.location && html`<${Where} location=${finding.location} />`}
     ${!run?.hasEvidence && finding.evidence.length > 0 &&
     html`<section class="card recorded"><h2>Evidence from the check</h2><pre>${plain(finding.evidence.join("\n"))}</pre></section>`}
     ${run?.result.passed && html`<p class="notice allowed"><b>Warning:</b> the trial was run again for this page, and did not fail that time.</p>`}
