@@ -29,7 +29,7 @@ SYMPTOMS = {
 # The twins that keep files never sync them, so they do lose work in a power loss.
 SKIPPED = "power-loss"
 # Two calls cannot be atomic. So even this twin is truly wrong if its caller gives up between them.
-ACCEPTED = {"web-second-call": '\n[[accept]]\nfinding = "shop loses work (failed-in-part)"\nreason = "it has no outbox"\n'}
+ACCEPTED = {"web-second-call": '\n[[accept]]\nfinding = "billing loses work (failed-in-part)"\nreason = "it has no outbox"\n'}
 LATE = HOME / "late"
 # Unrelated lines at the start of a program. They change its timing, its memory layout or its random numbers.
 EDITS = {

@@ -266,6 +266,10 @@ pub(super) struct Check {
     #[arg(long, help_heading = RESULTS)]
     pub json: bool,
 
+    /// List the faults that were tried, and all that was not
+    #[arg(long, conflicts_with = "json", help_heading = RESULTS)]
+    pub verbose: bool,
+
     /// The directory for the reports and for a scenario of each finding [default: retrial-out/NAME, unless the check passes]
     #[arg(long, value_name = "DIR", help_heading = RESULTS)]
     pub out: Option<PathBuf>,

@@ -177,7 +177,7 @@ fn print(
     }
     streams.print(&match args.json {
         true => serde_json::to_string(report)? + "\n",
-        false => retrial_check::text(report, &streams.layout()),
+        false => retrial_check::text(report, &streams.layout(), args.verbose),
     })?;
     saved?;
     Ok(match report.result {

@@ -9,8 +9,8 @@ use retrial_history::{Deviation, Question};
 use retrial_hunt::{Anomaly, Find};
 use retrial_model::Model;
 use retrial_plan::{
-    Cause, Expectation, ExpectedVerdict, Guarantee, Level, Plan, StateExpectation, Subject,
-    matches_pattern,
+    CallerPlan, Cause, Expectation, ExpectedVerdict, Guarantee, Level, Plan, ServiceCall,
+    StateExpectation, Subject, matches_pattern,
 };
 use retrial_report::advice;
 
@@ -43,6 +43,8 @@ impl FromStr for Semantics {
 pub(crate) struct Claim {
     pub symptom: Symptom,
     pub of: String,
+    /// What reports call it: see [`subject`].
+    pub subject: String,
     pub expectation: Expectation,
     /// True if a violation fails the check.
     pub is_required: bool,
@@ -80,6 +82,7 @@ const CRASH_LOOP: &str = "committed records lack an output while the program is 
 /// The history does not show which group of a process writes which output.
 const TWO_READERS: &str = "records lack an output, and one of two groups that read them has stopped at a bad record. The \
     other may have lost them. Let both get past that record, or leave out this fault with --skip";
+pub(crate) const WRONG_VALUE: &str = "writes a wrong value";
 const STATE_REMEDY: &str = "Compare the state with the duplicates and losses of the same trial.";
 
 /// True if the check injects faults into this group or producer: any real program, or without those any simulated client.
@@ -88,6 +91,19 @@ pub(crate) fn is_under_test(plan: &Plan, actor: &str) -> bool {
     let server = plan.servers.get(actor).filter(|it| it.kind.is_none()).map(|_| true);
     let is_program = group.or(server).or(plan.producers.get(actor).map(|it| it.is_program()));
     is_program.is_some_and(|is_program| is_program || !plan.has_programs())
+}
+
+/// Returns the name of the program that is judged as `of`. A caller stands for its web service, unless that has another.
+pub(crate) fn subject(plan: &Plan, of: &str) -> String {
+    let callee = |caller: &CallerPlan| Some(caller.call.0.parse::<ServiceCall>().ok()?.service);
+    let server = plan.callers.get(of).and_then(callee).filter(|server| {
+        let callers =
+            plan.callers.values().filter(|caller| callee(caller).as_ref() == Some(server));
+        plan.servers.contains_key(server)
+            && !plan.groups.contains_key(server)
+            && callers.count() == 1
+    });
+    server.unwrap_or_else(|| of.to_owned())
 }
 
 /// Returns the claims about the programs of a plan, followed by the plan's own expectations that say something else.
@@ -99,6 +115,7 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
         claims.extend(all.iter().map(|&(symptom, guarantee)| Claim {
             symptom,
             of: of.clone(),
+            subject: subject(plan, of),
             expectation: Expectation::holds(
                 guarantee,
                 &plan.subject(guarantee, of, Subject::CLIENTS),
@@ -149,7 +166,7 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
             ],
         );
     }
-    plan.expectations.iter().for_each(|expectation| require(expectation, &mut claims));
+    plan.expectations.iter().for_each(|expectation| require(plan, expectation, &mut claims));
     claims
 }
 
@@ -207,7 +224,7 @@ pub(crate) fn relax_hops(claims: &mut [Claim], plan: &Plan, levels: &[(String, O
 }
 
 /// Makes an expectation of the scenario a required claim, unless it describes the scenario's own faults.
-fn require(expectation: &Expectation, claims: &mut Vec<Claim>) {
+fn require(plan: &Plan, expectation: &Expectation, claims: &mut Vec<Claim>) {
     use Guarantee::*;
     let (of, expectation) = match expectation {
         Expectation::Guarantee { of, output: Some(_), verdict: ExpectedVerdict::Holds, .. } => {
@@ -231,7 +248,8 @@ fn require(expectation: &Expectation, claims: &mut Vec<Claim>) {
         }
         Expectation::Guarantee { .. } | Expectation::Fact { .. } => return,
     };
-    claims.push(Claim { symptom: Symptom::Unmet, of: of.clone(), expectation, is_required: true });
+    let (of, subject) = (of.clone(), subject(plan, of));
+    claims.push(Claim { symptom: Symptom::Unmet, of, subject, expectation, is_required: true });
 }
 
 /// Judges the claims in one trial, whose first expectations must be theirs.
@@ -427,17 +445,25 @@ impl Claim {
 
     /// Returns the claim as a sentence: `billing loses nothing`.
     pub(crate) fn sentence(&self) -> String {
-        format!("{} {}", self.of, self.verbs().1)
+        format!("{} {}", self.subject, self.verbs().1)
     }
 
     /// Returns the title of a finding: `billing loses work (closed-after-error)`. Without an anomaly, its verdict is unknown.
     pub(crate) fn title(&self, anomaly: Option<&Anomaly>) -> String {
         match anomaly {
             None => format!("unknown whether {}", self.sentence()),
-            Some(Anomaly::Violated(_, cause)) => {
-                format!("{} {} ({cause})", self.of, self.verbs().0)
+            Some(anomaly @ Anomaly::Violated(_, cause)) => {
+                format!("{} {} ({cause})", self.subject, self.violation(anomaly))
             }
-            Some(_) => format!("{} {}", self.of, self.verbs().0),
+            Some(anomaly) => format!("{} {}", self.subject, self.violation(anomaly)),
+        }
+    }
+
+    /// Returns what its subject does in a trial with this anomaly. Work that was done with a wrong result is not called lost.
+    pub(crate) fn violation(&self, anomaly: &Anomaly) -> String {
+        match (self.symptom, anomaly) {
+            (Symptom::Loss, Anomaly::Violated(_, Cause::OutputDiffers)) => WRONG_VALUE.to_owned(),
+            _ => self.verbs().0,
         }
     }
 

@@ -11,7 +11,7 @@ use retrial_types::{SortedMap, SortedSet};
 
 use crate::accept::Occurrence;
 use crate::attempt::{Attempt, Tried};
-use crate::claims::{Claim, Judgement, Symptom};
+use crate::claims::{Claim, Judgement, Symptom, subject};
 use crate::coverage::Coverage;
 use crate::options::Options;
 use crate::outputs::{Remark, Remarks};
@@ -109,6 +109,8 @@ pub struct Outcome {
     pub(crate) name: String,
     pub(crate) seed: u64,
     pub(crate) options: Options,
+    /// What reports call each caller.
+    pub(crate) subjects: SortedMap<String, String>,
     /// By group or caller.
     pub(crate) contracts: SortedMap<String, Arc<ContractSetup>>,
     /// Set if this group or caller is wrong even in a serial run. No fault is tried then.
@@ -194,6 +196,7 @@ impl Outcome {
             name: name.to_owned(),
             seed,
             options: options.clone(),
+            subjects: SortedMap::new(),
             contracts: SortedMap::new(),
             breach: None,
             topics: SortedMap::new(),
@@ -209,6 +212,7 @@ impl Outcome {
         let topics = plan.topics.keys().map(|name| (name.clone(), false)).collect();
         Outcome {
             topics,
+            subjects: plan.callers.keys().map(|name| (name.clone(), subject(plan, name))).collect(),
             is_cut_short: false,
             is_unfinished: false,
             ..Outcome::unstarted(&plan.name, plan.run.seed, options)

@@ -6,9 +6,10 @@ use retrial_hunt::Anomaly;
 use retrial_plan::{Observable, Plan};
 use retrial_report::count;
 use retrial_scenario::to_toml;
+use retrial_types::SortedSet;
 
 use crate::accept;
-use crate::claims::{Symptom, is_under_test};
+use crate::claims::{Symptom, WRONG_VALUE, is_under_test};
 use crate::outcome::{Finding, Outcome};
 use crate::outputs::Remark;
 use crate::space::{Fault, add_condition, condition};
@@ -106,7 +107,7 @@ impl Outcome {
         };
         let outputs = self.outputs();
         let findings: Vec<_> = self.findings.iter().map(|it| self.finding_report(it)).collect();
-        let report = CheckReport {
+        let mut report = CheckReport {
             version: report::VERSION,
             name: self.name.clone(),
             seed: self.seed,
@@ -125,8 +126,13 @@ impl Outcome {
             page: None,
             shard: None,
         };
+        let columns = report.matrix.columns.iter_mut().filter(|column| column.output.is_some());
+        let outputs = report.outputs.iter_mut().map(|output| &mut output.of);
+        for of in outputs.chain(columns.map(|column| &mut column.of)) {
+            *of = self.subjects.get(of).unwrap_or(of).clone();
+        }
         match &self.breach {
-            Some((of, breach)) => with_breach(report, of, breach),
+            Some((of, breach)) => with_breach(report, self.subjects.get(of).unwrap_or(of), breach),
             None => report,
         }
     }
@@ -220,6 +226,19 @@ impl Outcome {
         let mut notes = Vec::from_iter(
             (status(Symptom::Reorder) == Status::Violated).then(|| "out of order".to_owned()),
         );
+        let is_repeated = status(Symptom::Duplicate) == Status::Violated;
+        notes
+            .extend((verdict == Delivery::Unknown && is_repeated).then(|| "duplicated".to_owned()));
+        let has_wrong_value = self.findings.iter().any(|finding| {
+            let claim = finding.claim.map(|index| &self.tallies[index].claim);
+            let mut outputs = finding.occurrences.iter().flat_map(|occurrence| &occurrence.outputs);
+            claim.zip(finding.anomaly()).is_some_and(|(claim, anomaly)| {
+                claim.of == of && claim.violation(anomaly) == WRONG_VALUE
+            }) && outputs.any(|output| output == name)
+        });
+        notes.extend(
+            has_wrong_value.then(|| "a wrong value took the place of the right one".to_owned()),
+        );
         let is_open =
             verdict == Delivery::AtLeastOnce && status(Symptom::Duplicate) == Status::Holds;
         notes.extend(is_open.then(|| NO_KILL.to_owned()));
@@ -263,7 +282,11 @@ impl Outcome {
         all.sort_by_key(|faults| (faults.len(), faults.clone()));
         let mut under = Vec::new();
         all.into_iter().for_each(|faults| add_condition(&mut under, faults));
-        let (violated, holds) = tally.claim.verbs();
+        let (usual, holds) = tally.claim.verbs();
+        let seen =
+            findings().filter_map(Finding::anomaly).map(|anomaly| tally.claim.violation(anomaly));
+        let seen = Vec::from_iter(seen.collect::<SortedSet<_>>());
+        let violated = if seen.is_empty() { usual } else { seen.join(" and ") };
         let (verb, extent) = match status {
             Status::NotChecked => (
                 holds,
@@ -296,12 +319,12 @@ impl Outcome {
         };
         report::Claim {
             name: tally.claim.sentence(),
-            of: tally.claim.of.clone(),
+            of: tally.claim.subject.clone(),
             symptom: tally.claim.symptom,
             required: tally.claim.is_required,
             status,
             severity: severity.or(is_missing.then_some(Severity::Failure)),
-            observed: format!("{} {verb}", tally.claim.of),
+            observed: format!("{} {verb}", tally.claim.subject),
             extent: extent + if severity == Some(Severity::Accepted) { " (accepted)" } else { "" },
             held: tally.held,
         }
@@ -323,7 +346,7 @@ impl Outcome {
             rounds: finding.rounds,
             trigger: trigger(finding),
             seed: finding.attempt.seed,
-            violation: find.map(|it| it.what.clone()),
+            violation: find.map(|find| with_outputs(&find.what, finding)),
             at: find.map(|it| it.at.as_secs_f64()),
             evidence: find.map(|it| it.timeline.clone()).unwrap_or_default(),
             location: None,
@@ -355,6 +378,16 @@ pub(crate) fn headline_suffix(
         .filter(|(number, _)| *number > 0)
         .map(|(number, noun)| format!("; {}", count(number, noun)))
         .collect()
+}
+
+/// Adds the outputs that have shown a finding to its violation, unless that names one.
+fn with_outputs(violation: &str, finding: &Finding) -> String {
+    let outputs = finding.occurrences.iter().flat_map(|occurrence| &occurrence.outputs);
+    let outputs = Vec::from_iter(outputs.map(String::as_str).collect::<SortedSet<_>>());
+    match outputs.is_empty() || outputs.iter().any(|output| violation.contains(output)) {
+        true => violation.to_owned(),
+        false => format!("{violation} (found at {})", outputs.join(", ")),
+    }
 }
 
 /// Returns the faults of a finding's trial: `SIGKILL (billing after a commit); fails on 3 of 4 seeds`.

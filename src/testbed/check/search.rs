@@ -102,7 +102,9 @@ fn search(
     let is_own = |fault: &Fault| own.iter().any(|round| round.fault() == Some(*fault));
     outcome.of_other_shards =
         allowed.filter_map(Round::fault).filter(|fault| !is_own(fault)).collect();
-    if own.is_empty() {
+    // A failure without faults is a result, whatever was selected.
+    let has_failed = reference.tried.iter().any(|tried| has_new_failure(tried, &options.accepted));
+    if own.is_empty() && !has_failed {
         return Err(match options.shard.count {
             1 => CheckError::NoTarget,
             _ => CheckError::EmptyShard {

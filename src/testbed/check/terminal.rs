@@ -1,18 +1,22 @@
 //! Renders the report of a check for the terminal. What matters most comes last, where it stays on the screen.
 
 use retrial_harness::report::{
-    CheckReport, Conclusion, Delivery, Finding, Output, Question, Row, Severity, Status,
+    CheckReport, Conclusion, Coverage, Delivery, Finding, Output, Question, Row, Severity, Status,
 };
 use retrial_report::{Layout, Tone, count, fit};
 
 /// Returns the findings, what was tried, the claims, the outputs and the result. The text has colour escapes.
-pub fn text(report: &CheckReport, layout: &Layout) -> String {
+/// `is_verbose` adds the names of the faults, and of all that was not tried.
+pub fn text(report: &CheckReport, layout: &Layout, is_verbose: bool) -> String {
     let mut screen = Screen { text: String::new(), width: layout.width };
     let mut findings: Vec<_> = report.findings.iter().collect();
     findings.sort_by_key(|it| it.severity);
     findings.into_iter().for_each(|it| screen.finding(it));
     if !report.matrix.rows.is_empty() {
         screen.coverage(report);
+        if is_verbose {
+            screen.faults(report);
+        }
     }
     screen.claims(report);
     screen.outputs(report);
@@ -78,19 +82,33 @@ impl Screen {
         self.text += &format!("    {}\n", Tone::Accent.paint(&answer));
     }
 
+    /// What was not tried is counted, so that a pass does not look stronger than it is.
     fn coverage(&mut self, CheckReport { coverage, matrix, .. }: &CheckReport) {
-        let random = (coverage.random > 0)
-            .then(|| format!(" Then {}.", count(coverage.random, "random round")));
+        let Coverage { faults, pairs, points, random, untried } = coverage;
+        let random = (*random > 0).then(|| format!(", then {}", count(*random, "random round")));
+        let without_target =
+            matrix.rows.iter().filter(|row| row.planned == 0 && !points.is_empty());
+        let left = [
+            (faults.planned.saturating_sub(faults.tried), "fault", ""),
+            (without_target.count(), "kind", " without a target"),
+            (untried.len(), "other case", ""),
+        ];
+        let left = left.into_iter().filter(|(number, ..)| *number > 0);
+        let left = Vec::from_iter(left.map(|(number, noun, rest)| count(number, noun) + rest));
+        let left =
+            (!left.is_empty()).then(|| format!(" Not tried: {} (--verbose).", left.join(", ")));
         let tried = format!(
-            "\nTried {} of {} at {}, and {} of {}.{}",
-            coverage.faults.tried,
-            count(coverage.faults.planned, "fault"),
-            count(coverage.points.len(), "point"),
-            coverage.pairs.tried,
-            count(coverage.pairs.planned, "pair"),
+            "Tried {} of {} and {} of {}{}.",
+            faults.tried,
+            count(faults.planned, "fault"),
+            pairs.tried,
+            count(pairs.planned, "pair"),
             random.unwrap_or_default()
         );
-        self.add(Tone::Strong, &tried);
+        self.add(Tone::Strong, &format!("\n{tried}{}", left.unwrap_or_default()));
+    }
+
+    fn faults(&mut self, CheckReport { coverage, matrix, .. }: &CheckReport) {
         let mut line = |tone, head: &str, items: String| {
             if !items.is_empty() {
                 self.add(tone, &format!("    {head:10}  {items}"));

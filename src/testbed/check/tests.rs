@@ -83,7 +83,8 @@ fn checked(plan: &Plan, options: &Options) -> Outcome {
 }
 
 fn text(outcome: &Outcome) -> String {
-    let coloured = crate::text(&outcome.report(false), &Layout::new(1_000, Charset::Unicode));
+    let coloured =
+        crate::text(&outcome.report(false), &Layout::new(1_000, Charset::Unicode), false);
     anstream::adapter::strip_str(&coloured).to_string()
 }
 
@@ -188,12 +189,29 @@ fn a_finding_is_announced_during_the_search_and_an_interrupted_report_has_no_tic
     };
     let outcome =
         check(&plan(COMMITS_LAST), &Options { threads: 1, ..options() }, until_found).unwrap();
-    let text = crate::text(&outcome.report(true), &Layout::new(1_000, Charset::Unicode));
+    let text = crate::text(&outcome.report(true), &Layout::new(1_000, Charset::Unicode), true);
     assert!(text.lines().last().unwrap().contains("INTERRUPTED") && !text.contains('✓'), "{text}");
     assert!(
         text.lines().any(|it| it.contains("Not tried") && it.contains("cluster-outage")),
         "{text}"
     );
+}
+
+#[test]
+fn the_last_screen_counts_what_was_not_tried_and_names_no_fault() {
+    let outcome = checked(&plan(COMMITS_LAST), &Options { pairs: 0, ..only(&[Fault::LeaderMove]) });
+    let (text, share) = (text(&outcome), outcome.coverage.singles());
+    let left = format!(". Not tried: {} faults, ", share.planned - share.tried);
+    assert!(text.contains(&left) && text.contains("kinds without a target"), "{text}");
+    assert!(!text.contains("leader-move") && !text.contains("cluster-outage"), "{text}");
+}
+
+#[test]
+fn a_failure_without_faults_is_reported_although_no_selected_fault_has_a_target() {
+    let options = only(&[Fault::Throttle]);
+    assert!(check(&plan(COMMITS_LAST), &options, planned).is_err());
+    let failing = plan("app.fails-on = [\"orders-0@3\"]");
+    assert_eq!(checked(&failing, &options).status(), Status::Violated);
 }
 
 #[test]
