@@ -22,7 +22,7 @@ outputs:
     description: "`pass`, `fail`, `interrupted`, or `error` if nothing was tested"
     value: ${{ steps.check.outputs.result }}
   results:
-    description: The directory with report.json, report.html, junit.xml and the findings
+    description: The directory with report.json, report.html, report.sarif, junit.xml and the findings
     value: ${{ steps.check.outputs.results }}
 
 # Inputs reach the script only through variables. In `run` they would be executed.

@@ -32,8 +32,25 @@ def append(variable, text):
         print(text, file=file)
 
 
+def print_error(message, **properties):
+    """Prints the workflow command for an annotation."""
+
+    def escaped(text, special):
+        return "".join(f"%{ord(character):02X}" if character in special else character for character in str(text))
+
+    listed = ",".join(name + "=" + escaped(value, "%\r\n:,") for name, value in properties.items())
+    print(f"::error {listed}::" + escaped(message, "%\r\n"))
+
+
+def annotate(finding):
+    """Marks the line of a finding. GitHub expects its path from the root of the checkout."""
+    for code in finding.location["code"][:1] if finding.location else []:
+        file = os.path.relpath(code["file"], os.environ.get("GITHUB_WORKSPACE", "."))
+        print_error(str(finding), title=finding.title, file=file, line=code["line"])
+
+
 def fail(message, code=2):
-    print("::error title=Retrial::" + message.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A"))
+    print_error(message, title="Retrial")
     sys.exit(code)
 
 
@@ -124,6 +141,8 @@ def check():
     try:
         report = CheckReport.from_json(json.loads((results / "report.json").read_bytes()))
         result, headline, lines = report.result, report.headline, list(summary(report))
+        for finding in report.findings:
+            annotate(finding)
     except (OSError, ValueError, RetrialError) as error:
         result, headline = "error", "Nothing was tested" if isinstance(error, FileNotFoundError) else f"report.json: {error}"
     if result == "pass" and code != 0:

@@ -66,12 +66,15 @@ class Finding:
     seed: int
     violation: str | None
     evidence: list[str]
+    location: dict[str, Any] | None
     advice: str | None
     command: str | None
 
     def __str__(self) -> str:
         head = [self.title, f"under {', '.join(self.under)}", self.trigger, self.violation]
-        return "\n    ".join(filter(None, [*head, *self.evidence, self.advice, self.command]))
+        where = [self.location["what"]] if self.location else []
+        where += ["  {file}:{line} in {function}: {source}".format(**code) for code in self.location["code"]] if self.location else []
+        return "\n    ".join(filter(None, [*head, *self.evidence, *where, self.advice, self.command]))
 
 
 @dataclass(frozen=True)
