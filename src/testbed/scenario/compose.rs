@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use retrial_plan::{Command, Environment};
 use serde_yaml_ng::Value;
 
-use crate::variables::{interpolate, read, read_env};
+use crate::env_file::{interpolate, read, read_env};
 
 /// A Compose file, with the variables that are interpolated in it.
 pub struct ComposeFile {

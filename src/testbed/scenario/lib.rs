@@ -18,7 +18,7 @@
 //! | `load`, `stages` | drive the stages above |
 //! | `metadata` | the keys that are not part of the plan: metadata and variants |
 //! | `problem` | errors with their spans, rendered like those of rustc |
-//! | `variables`, `compose` | resolve references to the command line, to env files and to Compose files |
+//! | `variables`, `env_file`, `compose` | resolve references to the command line, to env files and to Compose files |
 //! | `print` | writes a plan as TOML |
 //! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
 //! | `explain`, `glossary` | the entries of `retrial explain` and of the generated reference |
@@ -26,6 +26,7 @@
 
 mod changes;
 mod compose;
+mod env_file;
 mod explain;
 mod files;
 mod glossary;
