@@ -83,10 +83,10 @@ fn an_automatic_commit_is_not_put_down_to_a_commit_in_a_database() {
 #[test]
 fn a_stall_is_where_no_idle_thread_waits() {
     let (polls, waits) = ([("/work/app.py", 2, "poll")], [("/work/app.py", 4, "charge")]);
-    let (idle, stalled) =
-        (python(&[(0x2000, &polls)]), python(&[(0x2000, &polls), (0x3000, &waits)]));
-    assert_eq!(line(choice::stalled(&stalled, &idle)), Some(4));
-    assert_eq!(line(choice::stalled(&idle, &idle)), None);
+    let stalled = python(&[(0x2000, &polls), (0x3000, &waits)]);
+    let idle = &stalled[..1];
+    assert_eq!(line(choice::stalled(&stalled, idle)), Some(4));
+    assert_eq!(line(choice::stalled(idle, idle)), None);
     assert_eq!(line(choice::stalled(&stalled, &[])), None);
 }
 
