@@ -31,7 +31,13 @@ public class Shares {
     static void take(String what, KafkaShareConsumer<String, String> member, int count, Function<String, AcknowledgeType> word) {
         List<String> got = new ArrayList<>();
         while (got.size() < count) {
-            for (ConsumerRecord<String, String> record : member.poll(Duration.ofMillis(200))) {
+            // Each poll starts a fetch. After one that timed out as its records arrived, the next would acquire the released
+            // ones unseen, and use up a delivery. So a poll lasts until it has records.
+            var records = member.poll(Duration.ofMinutes(2));
+            if (records.isEmpty()) {
+                throw new IllegalStateException(what + ": only " + got);
+            }
+            for (ConsumerRecord<String, String> record : records) {
                 got.add(record.value() + "#" + record.deliveryCount().get());
                 member.acknowledge(record, word.apply(record.value()));
             }
