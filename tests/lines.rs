@@ -102,7 +102,6 @@ fn the_call_that_got_the_fault_is_named_in_python() {
 fn the_call_that_got_the_fault_is_named_in_go() {
     let project = Project::new().build("rm shop.c; go mod init example.com/shop; go build -o shop");
     project.assert_names_the_call("['./shop']", "shop.go", "the call");
-    project.assert_names_no_line("['env', 'ASYNC=yes', './shop']", "may wait for another request");
     let project = project.build("touch -d tomorrow shop.go");
     project.assert_names_no_line("['./shop']", "shop.go has changed since the program was built");
 }
@@ -116,6 +115,8 @@ fn the_call_that_got_the_fault_is_named_on_the_jvm() {
         "Shop.java",
         "the call",
     );
+    let printed = project.stacks("['env', 'ASYNC=yes', 'java', '-cp', 'classes', 'shop.Shop']");
+    assert!(printed.contains("    where") && !printed.contains("// another request"), "{printed}");
 }
 
 #[test]

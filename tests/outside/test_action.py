@@ -80,7 +80,7 @@ def test_a_finding_fails_and_can_be_repeated_from_the_artifact(job):
 def test_the_line_of_a_finding_is_annotated(job, monkeypatch):
     # The scenario has no real program, so this adds a location to its report.
     location = '"location":{"what":"billing/1 commits","at":1.0,"stack":[],"code":[{"file":"a,b.py","line":7,"function":"f","source":"50%"}]}'
-    job.script("located", f'"$RETRIAL" "$@" || {{ sed -i \'s/"location":null/{location}/\' "$3/report.json"; exit 1; }}')
+    job.script("located", f'"$RETRIAL" "$@" || {{ sed -i \'s|"location":null|{location}|\' "$3/report.json"; exit 1; }}')
     monkeypatch.setenv("GITHUB_WORKSPACE", str(job.home.parent))
     assert job.check(f"{CHECK} --expect exactly-once", "located") == (1, "fail")
     assert re.search(f"::error title=billing duplicates work[^:]*,file={job.home.name}/a%2Cb.py,line=7::.*%0A.*50%25", job.log)
