@@ -146,25 +146,15 @@ fn run_found(directory: &str, seeds: &str) {
 }
 
 #[test]
-#[ignore = "needs Python and Go"]
-fn each_example_in_python_or_go_shows_its_bug_and_its_fix() {
-    run_listed("examples", is_python_or_go);
-}
-
-#[test]
-#[ignore = "needs Java, Maven, Node.js and librdkafka"]
-fn each_further_example_shows_its_bug_and_its_fix() {
-    run_listed("examples", |example| !is_python_or_go(example));
-}
-
-fn is_python_or_go(example: &Example) -> bool {
-    ["pip ", "go "].iter().any(|tool| example.command.starts_with(tool))
+#[ignore = "needs Python, Java, Maven, Node.js, Go and librdkafka"]
+fn each_example_shows_its_bug_and_its_fix() {
+    run_listed("examples");
 }
 
 #[test]
 #[ignore = "needs Python, Node.js and Go"]
 fn client_libraries_show_the_bugs_that_were_found() {
-    run_listed("scenarios/found", |_| true);
+    run_listed("scenarios/found");
 }
 
 #[test]
@@ -182,11 +172,11 @@ fn a_rust_service_checks_its_own_binary_in_cargo_test() {
     assert!(printed.contains("3 passed"), "{printed}");
 }
 
-/// Builds and runs the wanted programs of those that the README of this directory lists.
-fn run_listed(directory: &str, is_wanted: fn(&Example) -> bool) {
+/// Builds and runs each program that the README of this directory lists.
+fn run_listed(directory: &str) {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
     let mut failed = String::new();
-    for example in examples(&home).into_iter().filter(is_wanted) {
+    for example in examples(&home) {
         let directory = match prepare(&home, &example) {
             Ok(directory) => directory,
             Err(why) => {
