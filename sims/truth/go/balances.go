@@ -105,7 +105,9 @@ func (a account) save(key string) {
 	path := "accounts/" + key
 	check(os.MkdirAll("accounts", 0o755))
 	check(os.WriteFile(path+".new", text, 0o644))
+	flush(path + ".new")
 	check(os.Rename(path+".new", path))
+	flush("accounts", ".")
 }
 
 func (a account) plus(order *kgo.Record) account {

@@ -32,6 +32,7 @@ func fileLines() {
 			_, err := file.Write(lines)
 			check(err)
 			ledger("did", "billing", strings.Join(ids, ","))
+			flush("charges.csv", ".")
 			commit(client, buffer...)
 			buffer = nil
 		}

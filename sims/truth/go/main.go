@@ -78,6 +78,16 @@ func check(err error) {
 	}
 }
 
+// flush makes files, and the entries of directories, survive a power loss.
+func flush(paths ...string) {
+	for _, path := range paths {
+		file, err := os.Open(path)
+		check(err)
+		check(file.Sync())
+		check(file.Close())
+	}
+}
+
 // work takes as long as a database would.
 func work() {
 	time.Sleep(time.Duration(100+rand.IntN(200)) * time.Millisecond)

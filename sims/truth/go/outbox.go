@@ -22,8 +22,10 @@ func outbox() {
 				continue
 			}
 			check(os.WriteFile("row", invoice(order).Value, 0o644))
+			flush("row")
 			check(os.Rename("row", fmt.Sprintf("outbox/%06d_%s", order.Offset, order.Key)))
 		}
+		flush("outbox", ".")
 		commit(client, orders...)
 	}
 }

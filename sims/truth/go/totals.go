@@ -58,7 +58,9 @@ func add(order *kgo.Record, deduplicate bool) int64 {
 	check(err)
 	check(os.MkdirAll("totals", 0o755))
 	check(os.WriteFile(path+".new", text, 0o644))
+	flush(path + ".new")
 	check(os.Rename(path+".new", path))
 	ledger("saved", string(order.Key), state.Total)
+	flush("totals", ".")
 	return state.Total
 }
