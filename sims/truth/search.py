@@ -4,12 +4,14 @@
 import argparse
 import json
 import os
+import re
 import shutil
 import statistics
 import subprocess
 import sys
 import tempfile
 import tomllib
+from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -26,11 +28,10 @@ SYMPTOMS = {
     "no-duplicate-append": ("duplicate", "at-least-once"),
     REORDERED: ("reorder", "ordered"),
 }
-# The twins that keep files never sync them, so they do lose work in a power loss.
-SKIPPED = "power-loss"
 # Two calls cannot be atomic. So even this twin is truly wrong if its caller gives up between them.
 ACCEPTED = {"web-second-call": '\n[[accept]]\nfinding = "billing loses work (failed-in-part)"\nreason = "it has no outbox"\n'}
 LATE = HOME / "late"
+ANSWERS = tomllib.loads((HOME / "answers.toml").read_text())
 # Unrelated lines at the start of a program. They change its timing, its memory layout or its random numbers.
 EDITS = {
     "Python": ["# a comment", "import json", "import logging", "print('starting')", "import uuid; uuid.uuid4()", "import argparse",
@@ -79,9 +80,10 @@ def install_late(work):
 
 
 def check(retrial, work, service, variant):
-    """Returns the symptom, title and file of each finding that counts, the number of rounds, and the CPU time."""
+    """Returns the symptom, title and report of each finding that counts, the number of rounds, and the CPU time."""
+    (work / f"{service.name}.scenario.toml").write_text(service.scenario)
     command = [retrial, "check", f"{service.name}.scenario.toml", "--variant", variant, "--expect", SYMPTOMS[service.breaks][1],
-               "--skip", SKIPPED, "--fail-fast", "--json", "--jobs", "1"]
+               "--fail-fast", "--json", "--jobs", "1"]
     before = os.times()
     process = subprocess.run(command, cwd=work, capture_output=True, text=True)
     after = os.times()
@@ -93,8 +95,8 @@ def check(retrial, work, service, variant):
         claim = result["claims"][finding["claim"]]
         symptom = claim["symptom"] if finding["status"] == "violated" else "unknown"
         if claim["required"] or (symptom == SYMPTOMS[service.breaks][0] and "resent-after-restart" not in finding["title"]):
-            failures.append((symptom, f"{finding['title']}: {finding['trigger']}", finding["file"]))
-    failures += [("unknown", question["what"], None) for question in result["questions"]]
+            failures.append((symptom, f"{finding['title']}: {finding['trigger']}", finding))
+    failures += [("unknown", question["what"], {}) for question in result["questions"]]
     seconds = after.children_user + after.children_system - before.children_user - before.children_system
     return failures, 1 + result["coverage"]["faults"]["tried"] + result["coverage"]["pairs"]["tried"], seconds
 
@@ -105,6 +107,7 @@ def main():
     parser.add_argument("--retrial", type=Path, default=ROOT / "target/debug/retrial", help="the binary, which must be built")
     parser.add_argument("--work", type=Path, default=ROOT / "target/truth-search", help="the directory for programs and findings")
     parser.add_argument("--no-install", action="store_true", help="the programs are in that directory already")
+    parser.add_argument("--variant", choices=["bug", "base"], help="run only the buggy programs, or only their twins")
     parser.add_argument("--edits", action="store_true", help="instead of the twins, run each finding after ten unrelated edits")
     arguments = parser.parse_args()
     known = list(services())
@@ -117,7 +120,14 @@ def main():
         if part := [it for it in chosen if it.is_late == is_late]:
             if not arguments.no_install:
                 (install_late if is_late else install)(work)
-            results.append((measure_edits if arguments.edits else measure)(arguments.retrial.resolve(), work, part))
+            retrial = arguments.retrial.resolve()
+            if arguments.edits:
+                results.append(measure_edits(retrial, work, part))
+                continue
+            if arguments.variant != "base":
+                results.append(measure_bugs(retrial, work, part))
+            if arguments.variant != "bug":
+                results.append(measure_twins(retrial, work, part))
     sys.exit(not all(results))
 
 
@@ -125,10 +135,9 @@ def measure_edits(retrial, work, services):
     """Prints how many findings still fail after each edit. Returns true if at least 95 % do after every one."""
     files = []
     for service in (it for it in services if it.language in EDITS):
-        (work / f"{service.name}.scenario.toml").write_text(service.scenario)
         failures = check(retrial, work, service, "bug")[0]
         print(f"{service.name:18} {failures[0][1] if failures else 'MISSED'}", flush=True)
-        files += [file for _, _, file in failures[:1]]
+        files += [finding["file"] for _, _, finding in failures[:1]]
     [binary] = (work / "bin").iterdir()
     originals = {it: it.read_bytes() for it in [binary, *work.glob("python/*.py")]}
     rates = []
@@ -151,28 +160,72 @@ def measure_edits(retrial, work, services):
     return min(rates) >= 0.95
 
 
-def measure(retrial, work, services):
-    """Prints the results of these services. Returns true if each bug was found, and no twin accused."""
-    found, accused, costs = 0, 0, {"bug": [], "base": []}
+def measure_bugs(retrial, work, services):
+    """Prints the results of the buggy programs. Returns true if each bug was found, with no wrong cause and no wrong line."""
+    found, causes, lines, costs = 0, Counter(), Counter(), []
     for service in services:
-        (work / f"{service.name}.scenario.toml").write_text(service.scenario)
-        for variant in costs:
-            failures, rounds, seconds = check(retrial, work, service, variant)
-            costs[variant].append(seconds)
-            if variant == "bug":
-                # Work that a stalled program leaves undone is lost to its users.
-                symptoms = {"loss" if symptom in ("stall", "hang") else symptom for symptom, *_ in failures}
-                is_found = SYMPTOMS[service.breaks][0] in symptoms
-                found += is_found
-                word = "found" if is_found else "MISSED"
-            else:
-                accused += bool(failures)
-                word = "ACCUSED" if failures else "passes"
-            titles = "; ".join(title for _, title, _ in failures)
-            print(f"{service.name:18} {service.language:7} {variant:5} {word:8} {rounds:3} rounds {seconds:6.1f} CPU-s  {titles}", flush=True)
-    print(f"{found} of {len(services)} bugs found, {accused} twins accused. Median CPU-seconds: "
-          f"{statistics.median(costs['bug']):.1f} for a bug, {statistics.median(costs['base']):.1f} for a twin")
-    return accused == 0 and found == len(services)
+        failures, rounds, seconds = check(retrial, work, service, "bug")
+        # Work that a stalled program leaves undone is lost to its users.
+        own = [finding for symptom, _, finding in failures
+               if SYMPTOMS[service.breaks][0] == ("loss" if symptom in ("stall", "hang") else symptom)]
+        print_result(service, "found" if own else "MISSED", failures, rounds, seconds)
+        cause, line = (worst(grade(ANSWERS[service.name], finding) for finding in own) for grade in (grade_cause, grade_line))
+        print(f"{'':27}cause: {cause}, line: {line}", *(f"{file}:{number}" for finding in own for file, number in named_lines(finding)))
+        found += bool(own)
+        causes[cause] += 1
+        lines[line] += 1
+        costs.append(seconds)
+    print(f"{found} of {len(services)} bugs found, in a median of {statistics.median(costs):.1f} CPU-seconds")
+    for name, grades in [("Causes", causes), ("Lines", lines)]:
+        print(f"{name}: {grades['right']} right, {grades['WRONG']} wrong, {grades['none']} not given")
+    return found == len(services) and not causes["WRONG"] and not lines["WRONG"]
+
+
+def measure_twins(retrial, work, services):
+    """Prints the results of the correct programs. Returns true if none was accused."""
+    accused, costs = 0, []
+    for service in services:
+        failures, rounds, seconds = check(retrial, work, service, "base")
+        print_result(service, "ACCUSED" if failures else "passes", failures, rounds, seconds)
+        accused += bool(failures)
+        costs.append(seconds)
+    print(f"{accused} of {len(services)} twins accused, in a median of {statistics.median(costs):.1f} CPU-seconds")
+    return accused == 0
+
+
+def print_result(service, word, failures, rounds, seconds):
+    titles = "; ".join(title for _, title, _ in failures)
+    print(f"{service.name:18} {service.language:7} {word:8} {rounds:3} rounds {seconds:6.1f} CPU-s  {titles}", flush=True)
+
+
+def worst(grades):
+    """One wrong finding misleads, even beside a right one."""
+    return max(grades, key=["none", "right", "WRONG"].index, default="none")
+
+
+def grade_cause(answer, finding):
+    if finding["cause"] in (None, "unexplained"):
+        return "none"
+    return "right" if finding["cause"] in answer["causes"] else "WRONG"
+
+
+def grade_line(answer, finding):
+    if not (named := named_lines(finding)):
+        return "none"
+    return "right" if set(named) & set(map(resolve, answer["lines"])) else "WRONG"
+
+
+def named_lines(finding):
+    """Returns the file name and number of the lines that the terminal shows: the innermost, and its callers."""
+    return [(Path(code["file"]).name, code["line"]) for code in (finding["location"] or {"code": []})["code"][:4]]
+
+
+def resolve(reference):
+    """Returns the file name and number of a line in answers.toml."""
+    file, text, occurrence = re.fullmatch(r"(.+?): (.+?)(?: #(\d+))?", reference).groups()
+    numbers = [number for number, line in enumerate((HOME / file).read_text().splitlines(), 1) if text in line]
+    assert occurrence or len(numbers) == 1, f"{reference} matches the lines {numbers}"
+    return Path(file).name, numbers[int(occurrence or 1) - 1]
 
 
 if __name__ == "__main__":
