@@ -13,8 +13,6 @@ use crate::case::Case;
 
 type Remedy = Option<&'static str>;
 
-const HOLD_BACK: &str =
-    "Hold back the later records of a key until the one that failed has succeeded.";
 const STOP_WORK: &str = "Stop work on a partition when it is revoked or lost.";
 
 /// Returns the advice for a violation of `of` that involves a real program.
@@ -44,6 +42,9 @@ impl<'a> Seen<'_, 'a> {
         use Cause::*;
         let Seen { case, of, violation } = *self;
         match violation.cause {
+            CommittedBeforeProcessing if self.records().next().is_some() => Some(
+                "Commit an offset only after the records that it causes are acknowledged, and turn off automatic commits that can run ahead.",
+            ),
             CommittedBeforeProcessing if self.commits_after_work() => None,
             SkippedAfterError if self.attempts() > 1 => Some(
                 "When the retries run out, stop without a commit or write the record to a dead-letter topic.",
@@ -54,7 +55,6 @@ impl<'a> Seen<'_, 'a> {
             OutputDiffers if self.is_stateful() && self.attempts() == 0 => Some(
                 "This value depends on earlier records. Keep that state where it survives a restart and a rebalance.",
             ).filter(|_| self.has_taken_over()),
-            HandlerFails if self.is("reordered") => Some(HOLD_BACK),
             ReprocessedAfterRebalance if self.is("reordered") => Some(STOP_WORK),
             NotRevoked => Some(STOP_WORK),
             Redelivered if !case.shares.contains_key(of) => None,
@@ -122,7 +122,7 @@ impl<'a> Seen<'_, 'a> {
             RetryReorder => Some(
                 "Set enable.idempotence=true, and if the program itself repeats a failed send, hold back the later records of its key.",
             ),
-            Resent if self.is("reordered") => Some(HOLD_BACK),
+            Resent if self.is("reordered") => Some(RetriedLater.remedy()),
             Resent if setup.idempotent => Some(
                 "Deduplicate in the consumer, because idempotence does not cover a second send.",
             ),
@@ -224,20 +224,7 @@ impl<'a> Seen<'_, 'a> {
 
     /// Returns the outputs from which the work in the evidence was inferred.
     fn outputs(&self) -> impl Iterator<Item = &'a Output> {
-        use ProgramEvent::{Effect, Observed, Processed, Processing, Reached};
-        self.events().filter_map(|mut event| {
-            while let Some(
-                Effect { .. }
-                | Observed { .. }
-                | Processed { .. }
-                | Processing { .. }
-                | Reached { .. },
-            ) = event.kind.program()
-            {
-                event = self.case.history.event(event.cause?);
-            }
-            event.kind.output()
-        })
+        self.events().filter_map(|event| self.case.history.write_behind(event.id)?.kind.output())
     }
 
     /// Returns the records whose sends are in the evidence.

@@ -152,6 +152,8 @@ pub enum ProgramEvent {
     Repeats { of: Delivery, first: RecordId },
     /// A contract splits the topic of this record. `class` is its key in [`ContractSetup::owed_by_topic`](crate::ContractSetup).
     Classified { record: RecordId, class: Arc<str> },
+    /// A service accepts a call without executing it, because an earlier call had its idempotency key.
+    CallDeduplicated { caller: NodeName },
 }
 
 impl ProgramEvent {

@@ -45,6 +45,24 @@ impl History {
             Some(event)
         })
     }
+
+    /// Returns the `Output` event that this one is, or from which the judge has derived it.
+    pub fn write_behind(&self, id: EventId) -> Option<&Event> {
+        use crate::ProgramEvent::{
+            Differed, Effect, Observed, Output, Processed, Processing, Reached,
+        };
+        let event = self.event(id);
+        match event.kind.program()? {
+            Output(_) => Some(event),
+            Differed { .. }
+            | Effect { .. }
+            | Observed { .. }
+            | Processed { .. }
+            | Processing { .. }
+            | Reached { .. } => self.write_behind(event.cause?),
+            _ => None,
+        }
+    }
 }
 
 /// Observes events as they are recorded. The nemesis uses this to trigger its steps.

@@ -70,6 +70,7 @@ impl<'a> Model<'a> {
             handed_off: HashMap::default(),
             failed: HashMap::default(),
             deduplicated_calls: SortedMap::new(),
+            rejected_calls: SortedMap::new(),
             shares: shares.collect(),
             share_loads: SortedMap::new(),
             uncertainties: Vec::new(),
@@ -258,8 +259,13 @@ impl<'a> Model<'a> {
             EventKind::Program(ProducerDone { .. } | TransactionsInitialised { .. }) => {
                 self.producer_events.entry(&event.node).or_default().push(event);
             }
-            EventKind::Program(ProgramEvent::Called { caller, has_worked: false, .. }) => {
+            EventKind::Program(ProgramEvent::CallDeduplicated { caller }) => {
                 self.deduplicated_calls.entry(caller).or_default().push(event);
+            }
+            EventKind::Program(ProgramEvent::Output(output))
+                if matches!(output.change, retrial_history::Change::Rejected(_)) =>
+            {
+                self.rejected_calls.entry(&output.by).or_default().push(event);
             }
             EventKind::Program(ProgramEvent::Hung { how }) => self.hangs.push((event, how)),
             EventKind::Program(ProgramEvent::Waived { record, .. }) => {

@@ -69,6 +69,8 @@ pub struct Model<'a> {
     pub failed: HashMap<(&'a str, &'a TopicPartition, Offset), EventId>,
     /// The calls that a service accepted without doing the work, by caller.
     pub deduplicated_calls: SortedMap<&'a NodeName, Vec<&'a Event>>,
+    /// The calls that got an error response, by caller.
+    pub rejected_calls: SortedMap<&'a NodeName, Vec<&'a Event>>,
     /// The locks and acknowledgements of each share group.
     pub shares: SortedMap<&'a str, ShareGroup<'a>>,
     /// The events at which a leader loaded the state of a share partition.

@@ -87,9 +87,10 @@ causes! {
     RowDeleted => "Find the statement that deletes or overwrites the row, or query rows that are meant to stay.";
     /// The program accepted a request, which then had none of its effects.
     AcceptedTooEarly => "Accept a request only after it is stored durably: in a committed row, or in an acknowledged record.";
-    /// A request had one of the effects on its way, and never the next.
+    /// A request had one of the effects on its way, and never the next. Or a record is lost in a program that stores
+    /// records and finishes them later, even after a restart.
     LostBetweenHops =>
-        "Keep a request pending in durable state, such as an outbox row or an uncommitted offset, until the next hop has confirmed it.";
+        "Keep work pending in durable state, such as an outbox row or an uncommitted offset, until the next hop has confirmed it.";
     /// The caller sent a request again, and the program treated it as a new one.
     RequestRetried => "Store the request's id or idempotency key with its result, and respond to a repetition from there.";
     /// A program passed a request on twice, and no later one recognised the repetition.
@@ -101,6 +102,11 @@ causes! {
     ParallelWorkers => "Work on the records of one key one at a time, in the order of their offsets.";
     /// The record went through a retry topic, and later records were finished in the meantime.
     RetryTopic => "Retry in place where order matters, or send the later records of that key the same way.";
+    /// The work on the record failed, and later records were finished before it was retried.
+    RetriedLater => "Hold back the later records of a key until the one that failed has succeeded.";
+    /// A running member has fetched the record and keeps its partition, but has stopped working on that partition.
+    HandlerBlocked =>
+        "Look at where it waits: for a lock that an error has left held, in a call without a timeout, or for records that its client or a buffer holds back.";
     /// A running member stopped sending heartbeats, was removed from its group, and never rejoined.
     HeartbeatsStopped => "Look for a handler or callback that blocks, and exit the process when the consumer ends.";
     /// A program left its group, kept running, and never rejoined. Client libraries do that when the application has

@@ -182,6 +182,7 @@ sentences! {
         Output { 0: output } "{output}";
         Waived { record } "nothing is owed for {record}";
         Classified { record, class } "{record} is a record of {class}";
+        CallDeduplicated { caller } "recognises the idempotency key of {caller}";
         Hung { how } "{how}";
         Differed { of, how } "wrote another output for {}@{} than it owes: {how}", of.partition, of.offset;
         Diverted { of, to } "diverts {}@{} to {to}", of.partition, of.offset;

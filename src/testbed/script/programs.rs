@@ -49,16 +49,8 @@ impl Script {
             // `calls-for 3 k`: the effect of this record is a call with that idempotency key. With
             // `substitutes`, that call takes the place of another.
             "calls-for" | "substitutes" => {
-                let call = Output {
-                    destination: "POST payments/charges".into(),
-                    medium: Medium::Store,
-                    by: node.into(),
-                    change: Change::Append,
-                    content: Content::of([("headers.idempotency-key", words[1])]),
-                    record: None,
-                    effects: Vec::new(),
-                };
-                self.event("payments", ProgramEvent::Output(call.into()));
+                let content = Content::of([("headers.idempotency-key", words[1])]);
+                self.event("payments", call(node, Change::Append, content));
                 let of = self.all_of(&words[..1]).remove(0);
                 if verb == "substitutes" {
                     let diverted =
@@ -103,11 +95,12 @@ impl Script {
             }
             // `payments ignores billing/1`: a service accepts a call without doing its work.
             "ignores" => {
-                let request = "POST /charges".into();
-                self.event(
-                    node,
-                    ProgramEvent::Called { caller: words[0].into(), request, has_worked: false },
-                );
+                self.event(node, ProgramEvent::CallDeduplicated { caller: words[0].into() });
+            }
+            // `rates fails-call billing/1`: a call without an id gets an error response.
+            "fails-call" => {
+                let call = call(words[0], Change::Rejected("500".into()), Content::default());
+                self.event(node, call);
             }
             "requests" | "gets-status" | "reaches" | "loses-row" | "deletes-row" => {
                 self.event(node, of_request(verb, words));
@@ -137,6 +130,19 @@ impl Script {
         }
         true
     }
+}
+
+fn call(by: &str, change: Change, content: Content) -> ProgramEvent {
+    let output = Output {
+        destination: "POST payments/charges".into(),
+        medium: Medium::Store,
+        by: by.into(),
+        change,
+        content,
+        record: None,
+        effects: Vec::new(),
+    };
+    ProgramEvent::Output(output.into())
 }
 
 /// Parses `requests 0`, `gets-status 0 202`, `reaches 0 1 shop shop#0` (the hop, the machine and any record), and

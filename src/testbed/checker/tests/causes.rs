@@ -137,6 +137,9 @@ const OUTPUTS: &str = "
     = delivery-not-checked billing effect-at-least-once 0@0
     * billing/1 doubts refunds-0@billing/1#0 => acks-0; billing/1 acks refunds-0@-1=billing/1#0
     = acks-zero billing effect-at-least-once 0@0
+    * billing/1 polls 0 => billing/1 polls 0; billing/1 commits 1
+    = committed-before-processing billing effect-at-least-once 0@0
+    > Commit an offset only after the records that it causes
     * billing/1 commits 1 => billing/1 crashes; billing/2 polls 0; billing/2 commits 1
     = skipped-as-duplicate billing effect-at-least-once 0@0
 

@@ -227,6 +227,8 @@ const UNKNOWN: &str = "
     = holds orders partition-order
     * shop crashes => b1 crashes
     = resent orders no-duplicate-append 0@2
+    * shop acks 0..1; shop crashes => lacks-idempotence; shop doubts orders-0@shop#0; shop acks 1
+    = retry-duplicate orders no-duplicate-append 0@2
 
     # equal records may be one record if the log has them from different senders
     shop-is-a-program
@@ -290,8 +292,17 @@ const CAUSES: &str = "
     = call-deduplicated billing effect-at-least-once 0@1
     * billing/1 processes 0 => payments ignores billing/1; billing/1 processes 0
     = skipped-by-program billing effect-at-least-once 0@1
+    * billing/1 commits 2 => rates fails-call billing/1; billing/1 commits 2
+    = skipped-after-error billing effect-at-least-once 0@1
+    * billing/1 processes 0 => rates fails-call billing/1; billing/1 processes 0
+    = skipped-by-program billing effect-at-least-once 0@1
     * billing/1 commits 2 => billing/1 commits 2; billing/1 crashes
     = committed-before-processing billing effect-at-least-once 0@1
+    * billing/1 commits 2 => billing/1 commits 2; billing/1 fails-on 1
+    = committed-before-processing billing effect-at-least-once 0@1
+    It has not processed all records, so the commit is not what is missing.
+    * billing/1 processes 0; billing/1 commits 2 => billing/1 boots; b1 admits m-1 billing/1; billing/1 joins 1 orders-0; billing/1 processes 1
+    = unexplained billing effect-at-least-once 0@0
     * billing/1 commits 2 => billing/1 crashes; billing/2 polls 1; billing/2 commits 2
     = skipped-as-duplicate billing effect-at-least-once 0@1
     - billing/1 received orders-0@1
@@ -347,6 +358,24 @@ const CAUSES: &str = "
     = not-fetched billing lag-drains 0@0
     * b1 removes billing/1 => billing/1 leaves closed
     = stopped-polling billing lag-drains 0@0
+
+    # a handler deadlocks after an error, and its member stays in the group
+    is-a-program
+    billing/1 boots
+    b1 admits m-1 billing/1
+    billing/1 joins 1 orders-0
+    shop acks 0
+    billing/1 polls 0
+    billing/1 fails-on 0
+    wait 60000
+    billing/1 hangs has not gone on
+    log 0
+    = handler-blocked billing lag-drains effect-at-least-once 0@0
+    = handler-blocked billing keeps-working
+    * wait 60000 => wait 60000; billing/1 sends billing/1#0; billing/1 fails-on 0
+    = handler-fails billing lag-drains 0@0
+    * wait 60000 => billing/1 leaves poll-timeout
+    = stopped-polling billing keeps-working
 
     # a client goes back by itself
     is-a-program

@@ -1,8 +1,8 @@
 //! Diagnoses dead, silent or idle members that block their group.
 
-use retrial_history::{GroupChange, RemovalReason};
-use retrial_invariants::{Evidence, Reason};
-use retrial_model::MachineState;
+use retrial_history::{Event, GroupChange, ProgramEvent, RemovalReason};
+use retrial_invariants::{Evidence, Reason, at};
+use retrial_model::{MachineState, machine_of};
 use retrial_plan::Cause;
 use retrial_types::TopicPartition;
 
@@ -78,15 +78,20 @@ pub(super) fn departed_member(
     group: &str,
     partition: &TopicPartition,
 ) -> Option<Reason> {
+    let ownerships = case.group(group).ownerships.get(partition)?;
+    departure(case, group, |member| {
+        ownerships.iter().all(|owner| owner.ended.is_some() || *owner.began.node == *member)
+    })
+}
+
+/// Checks whether one of these members is a running program that has left its group for good.
+fn departure(case: &Case<'_>, group: &str, is_wanted: impl Fn(&str) -> bool) -> Option<Reason> {
     let log = case.group(group);
-    let ownerships = log.ownerships.get(partition)?;
     let left = log.withdrawals.iter().rfind(|left| {
-        case.is_program(&left.node)
+        is_wanted(&left.node)
+            && case.is_program(&left.node)
             && case.stop_after(&left.node, left.id).is_none()
-            && !log.joins.iter().any(|it| it.event.node == left.node && it.event.id > left.id)
-    });
-    let left = left.filter(|left| {
-        ownerships.iter().all(|it| it.ended.is_some() || it.began.node == left.node)
+            && !log.joins.iter().any(|join| join.event.node == left.node && join.event.id > left.id)
     })?;
     let says = format!("{} left the group; it still runs, but never joins again", left.node);
     let receipt = case.last_receipt(&left.node).map(|it| evidence_of(case, case.history.event(it)));
@@ -110,4 +115,50 @@ pub(super) fn idle_owner(
     let says = format!("{} was assigned {partition}, and never read it", assigned.node);
     (case.is_program(&assigned.node) && !has_received)
         .then(|| Reason::new(Cause::NotFetched, [Evidence::new(assigned.id, says)]))
+}
+
+/// Checks whether the owner of the partition has hung with a record of it: it has finished no later one, and has sent nothing
+/// to a peer or a topic in the second half of its stall, as it would if it kept retrying.
+pub(super) fn blocked_owner(
+    case: &Case<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> Option<Reason> {
+    let ownerships = case.group(group).ownerships.get(partition)?;
+    let owner = &ownerships.iter().rfind(|ownership| ownership.ended.is_none())?.began.node;
+    let (hang, _) = case.hangs.iter().find(|(hang, _)| *hang.node == *machine_of(owner))?;
+    let entries = case.consumption.group(group)?.get(partition)?.iter().rev();
+    let entries = entries.filter_map(|(offset, entries)| Some((offset, entries.last()?)));
+    let (offset, entry) = entries
+        .take_while(|(offset, entry)| {
+            entry.processed.is_empty() && !case.has_passed(group, partition, **offset)
+        })
+        .last()?;
+    let poll = case.history.event(*entry.delivered.last()?);
+    let is_active = case.events_on(&hang.node, poll.id..).any(|event| {
+        use ProgramEvent::{PeerRequested, Sent};
+        matches!(event.kind.program(), Some(PeerRequested { .. } | Sent { .. }))
+            && event.at > poll.at.midpoint(hang.at)
+    });
+    let is_in_hand = poll.node == *owner && case.stop_after(&hang.node, poll.id).is_none();
+    let failure = case.failed.get(&(group, partition, *offset));
+    let failure = failure.map(|failure| evidence_of(case, case.history.event(*failure)));
+    let says = format!("{owner} received {}, and never finished it", at(partition, *offset));
+    let why = failure.into_iter().chain([Evidence::new(poll.id, says)]);
+    (is_in_hand && !is_active && case.hidden_work(group).is_none())
+        .then(|| Reason::new(Cause::HandlerBlocked, why))
+}
+
+/// Returns why a real program has stopped working at this event. `of` is its group, if it has one.
+pub(crate) fn why_hung(case: &Case<'_>, of: &str, hang: &Event) -> Reason {
+    let is_own = |reason: &Reason| {
+        reason.why.iter().any(|link| case.history.event(link.event).node == hang.node)
+    };
+    let of_member = || {
+        let partitions = case.group(of).ownerships.keys();
+        let blocked = partitions.filter_map(|partition| blocked_owner(case, of, partition));
+        let departed = departure(case, of, |member| *member == *hang.node);
+        departed.into_iter().chain(silent_member(case, of)).chain(blocked).find(is_own)
+    };
+    case.runs_programs(of).then(of_member).flatten().unwrap_or(Cause::Unexplained.into())
 }

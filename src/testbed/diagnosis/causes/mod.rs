@@ -38,9 +38,10 @@ pub(crate) use failed_sends::{
     failed_sends, why_never_sent, why_not_started, why_send_failed, why_uncommitted,
 };
 pub(crate) use lost::{Loss, or_earlier_loss, why_commit_lost, why_lost, why_vanished, wiped};
+pub(crate) use members::why_hung;
 pub(crate) use order::{why_duplicated, why_out_of_order};
 pub(crate) use programs::{
-    or_overtaking, why_acked_in_vain, why_committed, why_copies_done, why_done_late,
+    or_overtaking, stored_work, why_acked_in_vain, why_committed, why_copies_done, why_done_late,
     why_dropped_by_program, why_not_logged, why_output_differs, why_output_missing,
     why_row_missing, why_value_recurs,
 };

@@ -21,7 +21,13 @@ pub(crate) fn why_duplicated(
             Some(Evidence::new(case.sent(id)?, says))
         });
         let Some(stop) = stop_between(case, [one, other]) else {
-            return Reason::new(Cause::Resent, sent);
+            // Without sequence numbers, the wire does not tell an application's second send from its library's retry.
+            let setup = case.history.setup.producers.get(&one.producer);
+            let may_be_retry =
+                case.is_real(&one.producer) && setup.is_some_and(|setup| !setup.idempotent);
+            let is_acked = |record| case.ack_of(record).is_some();
+            let is_retry = may_be_retry && !(is_acked(one) && is_acked(other));
+            return Reason::new(if is_retry { Cause::RetryDuplicate } else { Cause::Resent }, sent);
         };
         let stopped = Evidence::new(stop, format!("{} stopped", machine_of(&one.producer)));
         return Reason::new(Cause::ResentAfterRestart, sent.chain([stopped]));

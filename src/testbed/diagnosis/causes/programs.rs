@@ -1,14 +1,16 @@
 //! Finds causes within a real program. Its internal state is hidden, so they are inferred from what it received and
 //! sent, and from its effects.
 
+use std::ops::Range;
+
 use retrial_guarantees::{CopyRepeated, DoneOutOfOrder, Place};
 use retrial_history::{
-    Change, Event, EventId, LogChange, ProgramEvent, RecordId, TransactionOutcome,
+    Change, Event, EventId, LogChange, NodeName, ProgramEvent, RecordId, TransactionOutcome,
 };
 use retrial_invariants::{Evidence, Reason, at};
 use retrial_model::{Acked, Commit, END, Entry, ReportedOutcome, Transaction, machine_of};
 use retrial_plan::{Cause, EffectKind};
-use retrial_types::TopicPartition;
+use retrial_types::{SortedMap, TopicPartition};
 
 use super::evidence::{describe_stopped, evidence_of};
 use super::failed_sends::{failed_sends, why_never_sent, why_send_failed};
@@ -188,9 +190,21 @@ fn describe_difference(case: &Case<'_>, group: &str, event: &Event) -> Option<Ev
     ))
 }
 
-/// Returns why a record seems to be completed again at this event, if that is the wrong value of another record.
-pub(crate) fn why_value_recurs(case: &Case<'_>, group: &str, done: EventId) -> Option<Reason> {
-    let write = case.history.causes(done).find(|cause| cause.kind.output().is_some())?;
+/// Returns why a record counts as completed at both events, if a value is behind that and not a second write: a total that
+/// is too high, or the wrong value of another record.
+pub(crate) fn why_value_recurs(
+    case: &Case<'_>,
+    group: &str,
+    [first, done]: [EventId; 2],
+) -> Option<Reason> {
+    let stateful = &case.contract(group)?.stateful;
+    let write = case.history.write_behind(done)?;
+    let output = write.kind.output()?;
+    let is_one_write = first != done && case.history.write_behind(first) == Some(write);
+    if is_one_write && stateful.contains(&output.destination) {
+        let says = format!("{output}, which counts a redelivered record again");
+        return Some(Reason::new(Cause::TotalDiffers, [Evidence::new(write.id, says)]));
+    }
     let mut later = case.events_of_members(group, write.id..done);
     let difference = later.find_map(|event| {
         describe_difference(case, group, event).filter(|_| event.cause == Some(write.id))
@@ -312,11 +326,15 @@ fn why_passed_unaccepted(
     if reason.cause == Cause::NeverSent {
         reason.cause = Cause::DeliveryNotChecked;
     }
+    // No check of the result could have undone a commit that precedes the send.
+    if reason.cause == Cause::DeliveryNotChecked && commit < sent.id {
+        reason.cause = Cause::CommittedBeforeProcessing;
+    }
     reason
 }
 
 /// Returns why a real program committed past a record that it had received but not completed. Returns `None` if it
-/// completed the record later, or stopped while it may still have been processing it: in those cases the commit was
+/// worked on the record later, or stopped while it may still have been processing it: in those cases the commit was
 /// premature.
 pub(crate) fn why_dropped_by_program(
     case: &Case<'_>,
@@ -341,7 +359,8 @@ pub(crate) fn why_dropped_by_program(
             && later.entry.delivered.first().is_some_and(|received| *received > commit)
             && done.any(|done| *done < stop)
     });
-    if !entry.processed.is_empty() || (stop != END && !has_moved_on) {
+    let has_tried_later = case.failed.get(&(group, partition, offset)) > Some(&commit);
+    if !entry.processed.is_empty() || has_tried_later || (stop != END && !has_moved_on) {
         return None;
     }
     let mut why = vec![
@@ -354,17 +373,24 @@ pub(crate) fn why_dropped_by_program(
         Some((first, case.stop_after(&first.node, first.id).filter(|stop| *stop < poll.id)?))
     });
     let mut copies = entry.outputs.iter().filter(|it| case.consumption.original(group, it) != *it);
+    let turn = turn_of(case, group, (partition, offset), poll.id..commit);
     let cause = if let Some(copy) = copies.find_map(|it| case.ack_of(it)) {
         let says = format!("{node} forwarded it to {}", at(copy.partition, copy.offset));
         why.push(Evidence::new(copy.event, says));
-        Cause::SkippedByProgram
-    } else if let Some(call) = deduplicated_call(case, group, (partition, offset), poll, commit) {
+        let failure = failure_on_copy(case, group, &copy);
+        let cause = failure.as_ref().map_or(Cause::SkippedByProgram, |_| Cause::SkippedAfterError);
+        why.extend(failure);
+        cause
+    } else if let Some(call) = call_in(case, &case.deduplicated_calls, node, &turn) {
         let says = format!(
             "{} treated a call of {node} as a duplicate, by its idempotency key",
             call.node
         );
         why.push(Evidence::new(call.id, says));
         Cause::CallDeduplicated
+    } else if let Some(failure) = failure_in(case, node, &turn) {
+        why.push(failure);
+        Cause::SkippedAfterError
     } else if let Some((first, stop)) = interrupted {
         why[0].says = format!("{node} received {place} again, and did not work on it").into();
         why.push(Evidence::new(first.id, format!("{} received {place}", first.node)));
@@ -401,27 +427,81 @@ fn fault_on_output<'a>(
     (!missing.is_empty() && missing.iter().all(is_record)).then_some(fault.event)
 }
 
-/// Returns a call that a service accepted without doing the work, made while this record was being processed: after the
-/// member had finished the earlier records, and before it finished a later one.
-fn deduplicated_call<'a>(
-    case: &Case<'a>,
+/// Returns the part of `held` in which a record was being processed: after the earlier records of its partition were finished,
+/// and before a later one was.
+fn turn_of(
+    case: &Case<'_>,
     group: &str,
     (partition, offset): Place<'_>,
-    poll: &Event,
-    commit: EventId,
-) -> Option<&'a Event> {
-    let mut turn = poll.id..commit;
-    for seen in case.consumption.seen_by(group).filter(|it| it.partition == partition) {
-        for done in seen.entry.processed.iter().filter(|it| (poll.id..commit).contains(it)) {
+    held: Range<EventId>,
+) -> Range<EventId> {
+    let mut turn = held.clone();
+    for seen in case.consumption.seen_by(group).filter(|seen| seen.partition == partition) {
+        for done in seen.entry.processed.iter().filter(|done| held.contains(done)) {
             match seen.offset < offset {
                 true => turn.start = turn.start.max(*done),
                 false => turn.end = turn.end.min(*done),
             }
         }
     }
-    let has_failed = case.activity.get(&*poll.node)?.failures.iter().any(|it| turn.contains(it));
-    let mut calls = case.deduplicated_calls.get(&poll.node)?.iter().copied();
-    calls.find(|call| turn.contains(&call.id) && !has_failed)
+    turn
+}
+
+/// Returns the member's last such call in a record's turn, unless an id shows that it failed on another record meanwhile.
+fn call_in<'a>(
+    case: &Case<'a>,
+    calls: &SortedMap<&'a NodeName, Vec<&'a Event>>,
+    member: &'a NodeName,
+    turn: &Range<EventId>,
+) -> Option<&'a Event> {
+    let mut failures = case.activity.get(&**member)?.failures.iter();
+    let call = calls.get(member)?.iter().copied().rfind(|call| turn.contains(&call.id));
+    call.filter(|_| !failures.any(|failure| turn.contains(failure)))
+}
+
+/// Returns a call without an id, such as a lookup, that failed in a record's turn.
+fn failure_in<'a>(
+    case: &Case<'a>,
+    member: &'a NodeName,
+    turn: &Range<EventId>,
+) -> Option<Evidence> {
+    let call = call_in(case, &case.rejected_calls, member, turn)?;
+    let Change::Rejected(error) = &call.kind.output()?.change else { return None };
+    Some(Evidence::new(call.id, format!("a call of {member} failed: {error}")))
+}
+
+/// Returns the failure after which the group committed past a record's copy in a retry topic.
+fn failure_on_copy(case: &Case<'_>, group: &str, copy: &Acked<'_>) -> Option<Evidence> {
+    let Acked { record, partition, offset, .. } = *copy;
+    let entry = case.consumption.entry(group, partition, offset, Some(record))?;
+    let poll = case.history.event(*entry.delivered.last()?);
+    let mut commits = case.commits_in(group, partition, case.partitions.last(partition));
+    let commit = commits.find(|commit| commit.event > poll.id && commit.upto > offset)?;
+    let turn = turn_of(case, group, (partition, offset), poll.id..commit.event);
+    let own = case.failed.get(&(group, partition, offset)).filter(|own| turn.contains(own));
+    own.map(|own| evidence_of(case, case.history.event(*own)))
+        .or_else(|| failure_in(case, &poll.node, &turn))
+}
+
+/// Returns evidence that a program stores records and finishes them later, so that it may commit before their work: a process
+/// has finished a record that only an earlier one had received.
+pub(crate) fn stored_work(case: &Case<'_>, group: &str) -> Option<Evidence> {
+    case.consumption.seen_by(group).find_map(|seen| {
+        let poll = case.history.event(*seen.entry.delivered.last()?);
+        let restart = case.starts(&poll.node).find(|start| *start > poll.id)?;
+        let done = *seen.entry.processed.last().filter(|done| **done > restart)?;
+        // A request of the earlier process may arrive late.
+        let write = case.history.write_behind(done)?;
+        let is_request = |event: &Event| {
+            matches!(event.kind.program(), Some(ProgramEvent::PeerRequested { peer, .. }) if *peer == write.node)
+        };
+        let is_own = machine_of(&write.node) == machine_of(&poll.node)
+            || case.events_on(&poll.node, restart..done).any(is_request);
+        let (node, place) = (&poll.node, at(seen.partition, seen.offset));
+        is_own.then(|| {
+            Evidence::new(done, format!("{node} finished {place}, which it had stored before its restart"))
+        })
+    })
 }
 
 /// Returns why a commit passed a record that was not finished yet.
@@ -499,7 +579,7 @@ pub(crate) fn why_done_late(case: &Case<'_>, group: &str, anomaly: &DoneOutOfOrd
     }
     let poll = case.history.event(Completion::of(case, record.entry, done).poll);
     let cause = if case.failed.contains_key(&(group, record.partition, record.offset)) {
-        Cause::HandlerFails
+        Cause::RetriedLater
     } else if poll.id > overtaking {
         Cause::Redelivered
     } else if poll.node == case.history.event(overtaking).node {

@@ -15,7 +15,10 @@ use super::transactions::why_unreadable;
 use super::{
     evidence::{evidence_of, reason},
     lost::why_commit_lost,
-    members::{absent_static_member, dead_member, departed_member, idle_owner, silent_member},
+    members::{
+        absent_static_member, blocked_owner, dead_member, departed_member, idle_owner,
+        silent_member,
+    },
     transactions::why_outdated,
     unprocessed::reset_past,
 };
@@ -40,7 +43,14 @@ pub(crate) fn why_stalled(
         .or_else(|| stale_commit(case, group, partition))
         .or_else(|| Some(Reason::new(Cause::NeverAssigned, unassigned(case, group, partition)?.1)))
         .or_else(|| {
-            let reasons = [reset, obstacle(case, group, since)].into_iter().flatten();
+            // A handler that has failed and then makes no further attempt does not keep failing.
+            let obstacle = match obstacle(case, group, since) {
+                known @ (None | Some(Reason { cause: Cause::HandlerFails, .. })) => {
+                    blocked_owner(case, group, partition).or(known)
+                }
+                other => other,
+            };
+            let reasons = [reset, obstacle].into_iter().flatten();
             reasons.min_by_key(|reason| reason.why.first().map(|first| first.event))
         })
         .or_else(|| lost_commit(case, group, partition, offset))

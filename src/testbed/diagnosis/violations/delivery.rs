@@ -12,7 +12,7 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 use crate::case::Case;
 use crate::causes::{
     Completion, Missed, Repetition, RepetitionCause, describe_end, describe_event,
-    describe_stopped, evidence_of, or_overtaking, why_committed, why_copies_done,
+    describe_stopped, evidence_of, or_overtaking, stored_work, why_committed, why_copies_done,
     why_dropped_by_program, why_lost_first, why_output_differs, why_output_missing,
     why_repeated_work, why_row_missing, why_stalled, why_unprocessed, why_value_recurs,
 };
@@ -50,8 +50,7 @@ pub(super) fn repeated(case: &Case<'_>, group: &str, all: &[Repeated<'_>]) -> Ve
         let done = done.map(|event| Completion::of(case, record.entry, event));
         let first = Repetition { group, partition, offset, done };
         let why = why_repeated_work(case, first);
-        let wrong_value =
-            case.contract(group).and_then(|_| why_value_recurs(case, group, done[1].event));
+        let wrong_value = why_value_recurs(case, group, done.map(|completion| completion.event));
         let key = (
             partition,
             wrong_value.as_ref().map_or(why.cause, |reason| reason.cause),
@@ -161,7 +160,14 @@ pub(super) fn unprocessed<'a>(
         }
         _ => violation,
     });
-    named.collect()
+    let stored = case.runs_programs(group).then(|| stored_work(case, group)).flatten();
+    let explained = named.map(|violation| match (violation.cause, &stored) {
+        (Cause::CommittedBeforeProcessing, Some(stored)) => {
+            Violation { cause: Cause::LostBetweenHops, ..violation }.with([stored.clone()])
+        }
+        _ => violation,
+    });
+    explained.collect()
 }
 
 pub(super) fn commit_ahead(
@@ -227,7 +233,15 @@ impl<'i, 'a> Describer<'i, 'a> {
         let Missed { cause, delivered, passed, by, replaced } = missed;
         let Reason { cause, mut why } = match cause {
             Some(cause) => cause.into(),
-            None => why_stalled(self.case, self.group, (partition, offsets[0])),
+            None => match why_stalled(self.case, self.group, (partition, offsets[0])) {
+                // A commit would not have brought the missing work about.
+                Reason { cause: Cause::NotCommitted, .. }
+                    if self.case.runs_programs(self.group) =>
+                {
+                    Cause::Unexplained.into()
+                }
+                reason => reason,
+            },
         };
         if let Some(delivered) = delivered {
             why.push(Evidence::new(delivered, self.describe_delivery(delivered, partition)));

@@ -55,7 +55,7 @@ fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -
         ForeignCommit(all) => all.iter().map(|it| groups::foreign_commit(of, it)).collect(),
         CommitLost(all) => all.iter().map(|it| groups::commit_lost(case, it)).collect(),
         Lagging(all) => all.iter().map(|it| groups::lagging(case, of, it)).collect(),
-        Hung(all) => all.iter().map(groups::hung).collect(),
+        Hung(all) => all.iter().map(|hang| groups::hung(case, of, hang)).collect(),
         Unsettled(all) => all.iter().map(|it| groups::unsettled(case, of, it)).collect(),
         AssignedTwice(all) => all.iter().map(groups::assigned_twice).collect(),
         OwnedTwice(all) => all.iter().map(|it| groups::owned_twice(case, of, it)).collect(),

@@ -9,7 +9,9 @@ use retrial_invariants::{Evidence, GroupedViolations, Violation, at};
 use retrial_plan::Cause;
 
 use crate::case::Case;
-use crate::causes::{describe_instance, evidence_of, why_commit_lost, why_stalled, why_unsettled};
+use crate::causes::{
+    describe_instance, evidence_of, why_commit_lost, why_hung, why_stalled, why_unsettled,
+};
 
 pub(super) fn foreign_commit(group: &str, anomaly: &ForeignCommit<'_>) -> Violation {
     let event = anomaly.write.event;
@@ -48,8 +50,8 @@ pub(super) fn lagging(case: &Case<'_>, group: &str, anomaly: &Lagging<'_>) -> Vi
         .of([at(partition, reached)])
 }
 
-pub(super) fn hung(&Hung { event, how }: &Hung<'_>) -> Violation {
-    Violation::new("hang", format!("{} {how}", event.node), Cause::Unexplained)
+pub(super) fn hung(case: &Case<'_>, of: &str, &Hung { event, how }: &Hung<'_>) -> Violation {
+    Violation::new("hang", format!("{} {how}", event.node), why_hung(case, of, event))
         .because(event.id, format!("the trial stopped waiting for {}", event.node))
 }
 

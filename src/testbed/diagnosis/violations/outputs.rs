@@ -1,7 +1,7 @@
 //! Describes totals that differ from the serial run, and outputs that do not keep their key.
 
 use retrial_guarantees::{Deviated, OutputsSplit};
-use retrial_history::Deviation;
+use retrial_history::{Deviation, ProgramEvent};
 use retrial_invariants::{Evidence, Reason, Violation};
 use retrial_plan::Cause;
 
@@ -12,7 +12,14 @@ use crate::{case::Case, causes::why_acked_in_vain};
 pub(super) fn deviated(case: &Case<'_>, group: &str, all: &[Deviated<'_>]) -> Vec<Violation> {
     let violations = all.chunk_by(|a, b| a.output == b.output).map(|same| {
         let Deviated { event, output, how, what } = same[0];
+        let is_stale = case.events_on(&event.node, ..).any(|other| {
+            matches!(
+                other.kind.program(),
+                Some(ProgramEvent::Deviated { how: Deviation::Stale, .. })
+            ) && other.cause == event.cause
+        });
         let (anomaly, cause) = match how {
+            Deviation::Shortfall if is_stale => ("unseen", Cause::StaleValue),
             Deviation::Shortfall => ("unseen", Cause::TotalDiffers),
             Deviation::Excess => ("duplicate", Cause::TotalDiffers),
             Deviation::Stale => ("reordered", Cause::StaleValue),

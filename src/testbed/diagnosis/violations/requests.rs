@@ -152,7 +152,9 @@ impl<'i, 'a> Chain<'i, 'a> {
                         Some(trace) => self.case.stop_around(machine, trace.event),
                         None => self.case.stop_after(machine, sent),
                     }));
-                    if passed.is_none() { Cause::AcceptedTooEarly } else { Cause::LostBetweenHops }
+                    let other = passed.or(request.traces.iter().rfind(|trace| trace.copies > 0));
+                    why.extend(other.map(|trace| self.describe(request, trace)));
+                    other.map_or(Cause::AcceptedTooEarly, |_| Cause::LostBetweenHops)
                 }
             },
         };

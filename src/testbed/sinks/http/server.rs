@@ -175,6 +175,9 @@ impl HttpServer {
                 .push(Output { change: rejection(&request.line, status, status), ..output });
         } else if has_worked {
             call.outputs.push(output);
+        } else {
+            let event = ProgramEvent::CallDeduplicated { caller: call.caller.into() };
+            self.service.context.machines.record(&self.service.name, None, event);
         }
         (response, has_worked)
     }
