@@ -129,6 +129,9 @@ pub enum Symptom {
     Reorder,
     /// Another expectation of the scenario is not met.
     Unmet,
+    /// An output exists, with another value than it should have. Only a finding has this symptom: its claim is that nothing is
+    /// lost.
+    WrongValue,
 }
 
 /// A destination that a program writes to.
@@ -197,6 +200,9 @@ pub struct Finding {
     pub title: String,
     /// An index into [`CheckReport::claims`]; `None` for a bug in the simulation.
     pub claim: Option<usize>,
+    /// What went wrong; `None` unless it is a violation.
+    #[serde(default)]
+    pub symptom: Option<Symptom>,
     /// Violated, unknown or crashed.
     pub status: Status,
     /// Whether it fails the check.

@@ -57,6 +57,7 @@ class Finding:
     """The rounds in which one claim was violated for one cause, or could not be judged. `str()` gives its evidence."""
 
     title: str
+    symptom: str | None
     status: Status
     severity: Severity
     reason: str | None

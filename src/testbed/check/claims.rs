@@ -82,7 +82,6 @@ const CRASH_LOOP: &str = "committed records lack an output while the program is 
 /// The history does not show which group of a process writes which output.
 const TWO_READERS: &str = "records lack an output, and one of two groups that read them has stopped at a bad record. The \
     other may have lost them. Let both get past that record, or leave out this fault with --skip";
-pub(crate) const WRONG_VALUE: &str = "writes a wrong value";
 const STATE_REMEDY: &str = "Compare the state with the duplicates and losses of the same trial.";
 
 /// True if the check injects faults into this group or producer: any real program, or without those any simulated client.
@@ -124,7 +123,7 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
                 Duplicate => required.contains(&Semantics::ExactlyOnce),
                 Reorder => required.contains(&Semantics::Ordered),
                 Blocked | BlockedByNull => skips_malformed,
-                Loss | Stall | Hang | Unmet => true,
+                Loss | WrongValue | Stall | Hang | Unmet => true,
                 BlockedByRejection | Uncommitted | RepeatedInput => false,
             },
         }));
@@ -333,7 +332,7 @@ impl<'t> Judge<'t> {
                         && (plan.run.paced || plan.steps.iter().all(|it| it.is_narration()))
                 }
                 // Any group may be a hop of a caller's requests, which then wait behind the record.
-                Loss => {
+                Loss | WrongValue => {
                     blocked.is_none()
                         || plan.groups.contains_key(of)
                         || !plan.groups.keys().any(|it| self.is_stalled(it))
@@ -358,7 +357,7 @@ impl<'t> Judge<'t> {
                 // This counts beside a loss too, because that may be accepted.
                 Hang => is_last && !self.is_stalled(of),
                 Uncommitted => is_last && loss.is_some_and(|it| it.met) && !self.is_stalled(of),
-                Loss => is_own(it) && !self.waits(of, it),
+                Loss | WrongValue => is_own(it) && !self.waits(of, it),
                 Duplicate | RepeatedInput | Reorder | Unmet => is_own(it),
             });
             match (&self.trial.end, claim.judgement(self.trial, result, found)) {
@@ -413,12 +412,17 @@ fn violations(result: &ExpectationResult) -> Vec<&Violation> {
 impl Claim {
     /// Returns what its subject does if it is violated, and if it holds.
     pub(crate) fn verbs(&self) -> (String, String) {
-        let (violated, holds) = match (self.symptom, &self.expectation) {
+        self.verbs_for(self.symptom)
+    }
+
+    fn verbs_for(&self, symptom: Symptom) -> (String, String) {
+        let (violated, holds) = match (symptom, &self.expectation) {
             (
                 Symptom::Loss,
                 Expectation::Guarantee { guarantee: Guarantee::AckedRecordsSurvive, .. },
             ) => ("loses acknowledged records", "loses no acknowledged record"),
             (Symptom::Loss, _) => ("loses work", "loses nothing"),
+            (Symptom::WrongValue, _) => ("writes a wrong value", "writes no wrong value"),
             (Symptom::Stall, _) => ("stalls", "does not stall"),
             (Symptom::Blocked, _) => ("stops at a bad record", "gets past a bad record"),
             (Symptom::BlockedByNull, _) => {
@@ -459,11 +463,18 @@ impl Claim {
         }
     }
 
-    /// Returns what its subject does in a trial with this anomaly. Work that was done with a wrong result is not called lost.
+    /// Returns what its subject does in a trial with this anomaly.
     pub(crate) fn violation(&self, anomaly: &Anomaly) -> String {
+        self.verbs_for(self.symptom_of(anomaly)).0
+    }
+
+    /// Returns what goes wrong in such a trial. Work that was done with a wrong result is not called lost.
+    pub(crate) fn symptom_of(&self, anomaly: &Anomaly) -> Symptom {
         match (self.symptom, anomaly) {
-            (Symptom::Loss, Anomaly::Violated(_, Cause::OutputDiffers)) => WRONG_VALUE.to_owned(),
-            _ => self.verbs().0,
+            (Symptom::Loss, Anomaly::Violated(_, Cause::OutputDiffers | Cause::StaleValue)) => {
+                Symptom::WrongValue
+            }
+            (symptom, _) => symptom,
         }
     }
 

@@ -9,7 +9,7 @@ use retrial_scenario::to_toml;
 use retrial_types::SortedSet;
 
 use crate::accept;
-use crate::claims::{Symptom, WRONG_VALUE, is_under_test};
+use crate::claims::{Symptom, is_under_test};
 use crate::outcome::{Finding, Outcome};
 use crate::outputs::Remark;
 use crate::space::{Fault, add_condition, condition};
@@ -233,7 +233,7 @@ impl Outcome {
             let claim = finding.claim.map(|index| &self.tallies[index].claim);
             let mut outputs = finding.occurrences.iter().flat_map(|occurrence| &occurrence.outputs);
             claim.zip(finding.anomaly()).is_some_and(|(claim, anomaly)| {
-                claim.of == of && claim.violation(anomaly) == WRONG_VALUE
+                claim.of == of && claim.symptom_of(anomaly) == Symptom::WrongValue
             }) && outputs.any(|output| output == name)
         });
         notes.extend(
@@ -332,9 +332,11 @@ impl Outcome {
 
     fn finding_report(&self, finding: &Finding) -> report::Finding {
         let find = finding.find.as_ref();
+        let claim = finding.claim.map(|index| &self.tallies[index].claim);
         report::Finding {
             title: self.title(finding),
             claim: self.claims().position(|it| Some(it) == finding.claim),
+            symptom: claim.zip(finding.anomaly()).map(|(claim, anomaly)| claim.symptom_of(anomaly)),
             status: finding.status(),
             severity: self.severity(finding),
             reason: finding.accepted.map(|it| self.options.accepted[it].reason.clone()),
@@ -418,6 +420,7 @@ fn with_breach(report: CheckReport, of: &str, breach: &Breach) -> CheckReport {
     let finding = report::Finding {
         title: title.clone(),
         claim: Some(0),
+        symptom: Some(Symptom::Unmet),
         status: Status::Violated,
         severity: Severity::Failure,
         reason: None,

@@ -13,7 +13,7 @@ const NARROWEST = 150 + columns.length * CELL;
 
 const SYMPTOMS = {
   loss: "lost", stall: "stalls", blocked: "stops", "blocked-by-null": "stops", "blocked-by-rejection": "stops", hang: "hangs",
-  uncommitted: "lags", duplicate: "twice", "repeated-input": "twice", reorder: "order", unmet: "unmet",
+  uncommitted: "lags", duplicate: "twice", "repeated-input": "twice", reorder: "order", unmet: "unmet", "wrong-value": "wrong",
 };
 
 /** A violation without a finding has no severity of its own, so it takes that of the check. */
@@ -25,7 +25,7 @@ const Cell = ({ cell, row, column }) => {
   const [sign, meaning] = TONES[tone];
   const findings = cell.findings.map((it) => report.findings[it]);
   if (findings.length === 0) return html`<td><span class="cell ${tone}" role="img" title=${meaning}>${sign}</span></td>`;
-  const word = tone === "unknown" ? "unsure" : (SYMPTOMS[report.claims[findings[0].claim]?.symptom] ?? "crash");
+  const word = tone === "unknown" ? "unsure" : (SYMPTOMS[findings[0].symptom] ?? "crash");
   const titles = findings.map((it) => `${it.title}: ${consequence(it)}`).join("\n");
   const label = `${word}: ${rows[row].title}, ${columnName(columns[column])}. ${titles}`;
   return html`<td>
