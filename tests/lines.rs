@@ -76,14 +76,17 @@ impl Project {
 
     /// Checks the consumer with this bug under one fault.
     fn check(&self, bug: &str, fault: &str) -> CheckReport {
-        let path =
-            format!("{}:{}", python().parent().unwrap().display(), env::var("PATH").unwrap());
         let arguments = format!(
             "check --pairs 0 --fail-fast --out out --only {fault} --env BUG={bug} -- python3 billing.py"
         );
-        self.retrial(&Vec::from_iter(arguments.split(' ')), &path);
+        self.retrial(&Vec::from_iter(arguments.split(' ')), &search_path());
         serde_json::from_str(&self.read("out/report.json")).unwrap()
     }
+}
+
+/// Returns a `PATH` whose Python has the client libraries.
+fn search_path() -> String {
+    format!("{}:{}", python().parent().unwrap().display(), env::var("PATH").unwrap())
 }
 
 fn first_line(report: &CheckReport) -> Option<(&str, u32, &str)> {
@@ -163,4 +166,25 @@ fn a_check_names_a_deadlock_and_not_the_thread_that_always_sleeps() {
     let project = Project::new();
     let (report, line) = (project.check("none", "error"), project.line("billing.py", "the wait"));
     assert_eq!(first_line(&report), Some(("billing.py", line, "charge")), "{}", report.findings[0]);
+    assert_ne!(report.findings[0].cause.as_deref(), Some("unexplained"), "{}", report.findings[0]);
+}
+
+#[test]
+#[ignore = "needs Python and PostgreSQL"]
+fn a_query_shows_the_rows_at_the_moment_of_the_violation() {
+    let project = Project::new();
+    fs::write(project.0.path().join("init.sql"), "create table orders (path text)").unwrap();
+    let scenario =
+        project.read("shop.scenario.toml") + "[servers.db]\nkind = 'postgres'\ninit = 'init.sql'";
+    fs::write(project.0.path().join("shop.scenario.toml"), scenario).unwrap();
+    let arguments = [
+        "run",
+        "shop.scenario.toml",
+        "--set=servers.shop.env.DATABASE=postgresql://app@db/app",
+        "--stacks",
+        "--query=select 'rows: ' || count(*) from orders",
+    ];
+    let printed = project.retrial(&arguments, &search_path());
+    // The second of three requests gets the fault.
+    assert!(printed.contains("rows: 2"), "{printed}");
 }

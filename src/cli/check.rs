@@ -467,8 +467,8 @@ impl Session<'_> {
             args.html.is_some() || args.out.is_some() || report.result != Conclusion::Pass;
         let shown = outcome.findings.iter().zip(&report.findings);
         let shown = shown.take(if has_page { MAX_PAGE_RUNS } else { 0 }).map(|(finding, shown)| {
-            let cause = shown.cause.clone().filter(|_| shown.severity == Severity::Failure);
-            (Arc::new(finding.plan()), cause)
+            let needs_line = shown.cause.is_some() && shown.severity == Severity::Failure;
+            (Arc::new(finding.plan()), needs_line.then(|| shown.clone()))
         });
         let (plans, threads) = (Vec::from_iter(shown), threads(args.jobs));
         let runs = limits.run(
@@ -593,21 +593,22 @@ fn save_report(
     write(JSON, None, &(serde_json::to_string(report)? + "\n"))
 }
 
-/// Repeats the trials of findings, for the page. Of those with a cause, it locates the violation of that cause.
+/// Repeats the trials of findings, for the page, and locates those that come with their report.
 fn page_runs(
-    findings: &[(Arc<Plan>, Option<String>)],
+    findings: &[(Arc<Plan>, Option<Finding>)],
     threads: usize,
     updates: &Updates,
 ) -> Vec<(RecordedRun, Option<Location>)> {
-    let trials = findings.len() + findings.iter().filter(|(_, cause)| cause.is_some()).count();
+    let trials = findings.len() + findings.iter().filter(|(_, finding)| finding.is_some()).count();
     let _ = updates.status(
         "replaying the findings for their source lines",
         Estimate::Roughly(2 * trials.div_ceil(threads) as u32),
     );
     let runs = Lock::new(BTreeMap::new());
-    let run = |(index, (plan, cause)): &(usize, &(Arc<Plan>, Option<String>))| {
+    let run = |(index, (plan, finding)): &(usize, &(Arc<Plan>, Option<Finding>))| {
         let run = run_one(plan, None, plan.run.seed);
-        let state = cause.as_ref().and_then(|cause| locate(plan, &run.0.trial, Some(cause), None));
+        let state =
+            finding.as_ref().and_then(|finding| locate(plan, &run.0.trial, Some(finding), None));
         runs.lock().insert(*index, (run, state.map(|state| state.location)));
     };
     retrial_trial::sweep(&Vec::from_iter(findings.iter().enumerate()), threads, run, |_, ()| {});

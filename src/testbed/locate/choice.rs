@@ -27,7 +27,7 @@ pub(crate) fn caller(threads: &[Stack], role: Role) -> Result<&Stack, String> {
         return Ok(writer);
     }
     let waiting = threads.iter().filter(|thread| match role {
-        Role::Commit => is_in_client(thread, &["commit", "close"]),
+        Role::Commit => is_in_client(thread, &["commit", "close", "endtransaction"]),
         Role::Send => is_in_client(thread, &["produce", "send", "flush", "write"]),
         Role::Call => writer.and_then(library_of).is_some_and(|own| is_in_library(thread, own)),
         Role::Stall => false,

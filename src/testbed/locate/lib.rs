@@ -20,7 +20,7 @@ mod tests;
 use std::{path::Path, sync::Arc};
 
 use retrial_checker::{Trial, Verdict, Violation};
-use retrial_harness::report::Location;
+use retrial_harness::report::{Finding, Location};
 use retrial_history::Event;
 use retrial_kernel::{Runtime, StackDump};
 use retrial_plan::{Cause, Plan, ServerKind, StateExpectation};
@@ -42,18 +42,23 @@ pub struct State {
     pub results: Vec<(String, Result<String, String>)>,
 }
 
-/// Returns the state at the first violation that `trial` does not expect, or else at its first violation. With a `cause`, only
-/// those of that cause count. `trial` is a run of `plan`, and `query` is for the SQL servers of that.
+/// Returns the state at the first violation that `trial` does not expect, or else at its first violation. With a `finding`, only
+/// those of its cause count, and first the one that it describes. `trial` is a run of `plan`, and `query` is for the SQL servers of that.
 ///
 /// It replays a part of the trial a few times. The result is `None` if no moment of a real program explains the
 /// violation, as with a fault of the cluster that was aimed at no call.
 pub fn locate(
     plan: &Arc<Plan>,
     trial: &Trial,
-    cause: Option<&str>,
+    finding: Option<&Finding>,
     query: Option<&str>,
 ) -> Option<State> {
-    let violation = violation_of(trial, |own| cause.is_none_or(|cause| own.to_string() == cause));
+    let has_cause = |own: &Violation| {
+        finding.is_none_or(|finding| finding.cause == Some(own.cause.to_string()))
+    };
+    let described = finding.and_then(|finding| finding.violation.as_deref()).unwrap_or_default();
+    let violation = violation_of(trial, |own| has_cause(own) && described.starts_with(&*own.what))
+        .or_else(|| violation_of(trial, has_cause));
     let violation = violation.filter(|_| plan.is_repeatable())?;
     let mut replay = Replay { plan, trial, cause: violation.cause, query, of_node: None };
     let mut moments = moments(trial, violation).into_iter();
@@ -72,10 +77,10 @@ pub fn locate(
     Some(second)
 }
 
-fn violation_of(trial: &Trial, is_wanted: impl Fn(Cause) -> bool) -> Option<&Violation> {
+fn violation_of(trial: &Trial, is_wanted: impl Fn(&Violation) -> bool) -> Option<&Violation> {
     let violations = trial.expectation_results.iter().filter_map(|result| {
         let Verdict::Violated { violations } = result.verdict.as_ref()? else { return None };
-        Some((result.met, violations.iter().find(|violation| is_wanted(violation.cause))?))
+        Some((result.met, violations.iter().find(|violation| is_wanted(violation))?))
     });
     Some(violations.min_by_key(|(is_expected, _)| *is_expected)?.1)
 }
@@ -189,7 +194,7 @@ impl Replay<'_> {
             self.of_node = Some(self.inspect(Inspection::NodeRequests));
         }
         let (trial, inspected) = self.of_node.as_ref()?;
-        let again = moments(trial, violation_of(trial, |cause| cause == self.cause)?);
+        let again = moments(trial, violation_of(trial, |own| own.cause == self.cause)?);
         let same = again.iter().find(|other| other.is_like(moment))?;
         Some(inspected.requests.get(&same.event.id)?.to_string())
     }

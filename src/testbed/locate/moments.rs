@@ -3,9 +3,11 @@
 use std::fmt;
 
 use retrial_checker::{Trial, Violation};
-use retrial_history::{ClientEvent, Event, EventId, PROGRAM_FAILED, ProgramEvent, TrialEvent};
+use retrial_history::{
+    ClientEvent, Event, EventId, Medium, PROGRAM_FAILED, ProgramEvent, TrialEvent,
+};
 use retrial_model::machine_of;
-use retrial_plan::{Cause, EventName, Trigger};
+use retrial_plan::{Cause::*, EventName, Trigger};
 use retrial_programs::is_request;
 use retrial_trial::Acts;
 
@@ -21,7 +23,7 @@ pub(crate) enum Role {
     Commit,
     /// It sends a record.
     Send,
-    /// It sends a request to a service or a database.
+    /// It sends a request to a service or a database, or prints a line.
     Call,
 }
 
@@ -54,19 +56,33 @@ impl fmt::Display for Moment<'_> {
 pub(crate) fn moments<'t>(trial: &'t Trial, violation: &Violation) -> Vec<Moment<'t>> {
     let evidence: Vec<_> =
         violation.evidence().iter().map(|link| trial.history.event(link.event)).collect();
-    let first = stall(trial, violation, &evidence).or_else(|| early_commit(trial, violation));
-    let second = lost_send(trial, violation, &evidence).or_else(|| faulted_call(trial, &evidence));
-    let all = first.into_iter().chain(second);
-    all.filter(|moment| trial.plan.runs_program(moment.machine())).collect()
+    let call = lost_send(trial, violation, &evidence).or_else(|| faulted_call(trial, &evidence));
+    let others = match violation.cause {
+        ClosedAfterError | CommittedBeforeProcessing | HandedOff => {
+            [passing_commit(trial, violation), call]
+        }
+        DeliveryNotChecked | SkippedAfterError | SkippedAsDuplicate | SkippedByProgram => {
+            [call, passing_commit(trial, violation)]
+        }
+        _ => [wrong_write(trial, violation), call],
+    };
+    let all = stall(trial, violation, &evidence).into_iter().chain(others.into_iter().flatten());
+    let mut all = Vec::from_iter(all.filter(|moment| trial.plan.runs_program(moment.machine())));
+    all.dedup_by_key(|moment| moment.event.id);
+    all
 }
 
 fn stall<'t>(trial: &'t Trial, violation: &Violation, evidence: &[&Event]) -> Option<Moment<'t>> {
-    use Cause::{HandlerFails, HeartbeatsStopped, PollTimeout, StoppedPolling, Unexplained};
     let events = &trial.history.events;
     let is_named = |hang: &Event| evidence.iter().any(|event| event.node == hang.node);
     let is_own_fault = matches!(
         violation.cause,
-        HandlerFails | HeartbeatsStopped | PollTimeout | StoppedPolling | Unexplained
+        HandlerBlocked
+            | HandlerFails
+            | HeartbeatsStopped
+            | PollTimeout
+            | StoppedPolling
+            | Unexplained
     );
     let mut hangs = events.iter().filter(|event| {
         matches!(event.kind.program(), Some(ProgramEvent::Hung { .. })) && is_named(event)
@@ -78,12 +94,9 @@ fn stall<'t>(trial: &'t Trial, violation: &Violation, evidence: &[&Event]) -> Op
     (!is_crashing).then(|| Moment { event, role: Role::Stall, why: "has stopped working".into() })
 }
 
-/// Returns the first commit beyond the violation's record, if its cause is that this came too early.
-fn early_commit<'t>(trial: &'t Trial, violation: &Violation) -> Option<Moment<'t>> {
-    use Cause::{ClosedAfterError, CommittedBeforeProcessing, HandedOff};
-    let is_early =
-        matches!(violation.cause, ClosedAfterError | CommittedBeforeProcessing | HandedOff);
-    let record = violation.records.first().filter(|_| is_early)?;
+/// Returns the first commit beyond the violation's record.
+fn passing_commit<'t>(trial: &'t Trial, violation: &Violation) -> Option<Moment<'t>> {
+    let record = violation.records.first()?;
     // Another group may read the same partition.
     let is_named = |commit: &Event| {
         violation.why.iter().any(|link| trial.history.event(link.event).node == commit.node)
@@ -100,14 +113,49 @@ fn early_commit<'t>(trial: &'t Trial, violation: &Violation) -> Option<Moment<'t
     Some(Moment { event, role: Role::Commit, why: "commits past unfinished work".into() })
 }
 
+/// Returns the request of the last write in the evidence, if that write is what is wrong.
+fn wrong_write<'t>(trial: &'t Trial, violation: &Violation) -> Option<Moment<'t>> {
+    let what = match (violation.cause, &*violation.anomaly) {
+        // The library or the partitioner has done that, after the call.
+        (RetryDuplicate | RetryReorder | KeyMoved, _) => return None,
+        (OutputDiffers, _) => "writes the wrong value",
+        (StaleValue, _) => "overwrites the newer value",
+        (TotalDiffers, "duplicate") => "writes the total that is too high",
+        (_, "duplicate") => "repeats the work",
+        (_, "reordered") => "writes out of order",
+        _ => return None,
+    };
+    let (write, output) = violation.why.iter().rev().find_map(|link| {
+        let write = trial.history.write_behind(link.event)?;
+        Some((write, write.kind.output()?))
+    })?;
+    let target = output.destination.rsplit(' ').next()?;
+    let own = before(trial, write.id).iter().rev();
+    let mut own = own.filter(|event| machine_of(&event.node) == &*output.by);
+    let (event, role) = own.find_map(|event| match event.kind.program()? {
+        ProgramEvent::Sent { record, .. } if output.record.as_ref() == Some(record) => {
+            Some((event, Role::Send))
+        }
+        ProgramEvent::Printed { .. } if output.medium == Medium::Printed => {
+            (write.cause == Some(event.id)).then_some((event, Role::Call))
+        }
+        // A row appears at its commit, so the statement is the last one that has changed its table.
+        ProgramEvent::PeerRequested { peer, what } if *peer == write.node => {
+            let changes_table = matches!(what.split_once(' '), Some(("INSERT" | "UPDATE" | "DELETE", table)) if table == target);
+            (*what == output.destination || changes_table).then_some((event, Role::Call))
+        }
+        _ => None,
+    })?;
+    Some(Moment { event, role, why: format!("{what} ({})", output.destination) })
+}
+
 /// Returns the send in the evidence, if the cause is that its record did not arrive.
 fn lost_send<'t>(
     trial: &'t Trial,
     violation: &Violation,
     evidence: &[&Event],
 ) -> Option<Moment<'t>> {
-    let is_lost =
-        matches!(violation.cause, Cause::DeliveryNotChecked | Cause::NeverSent | Cause::AcksZero);
+    let is_lost = matches!(violation.cause, DeliveryNotChecked | NeverSent | AcksZero);
     evidence.iter().filter(|_| is_lost).find_map(|event| {
         let ProgramEvent::Sent { topic, .. } = event.kind.program()? else { return None };
         let why = format!("sends the record to {topic} that does not arrive");
