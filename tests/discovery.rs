@@ -359,7 +359,7 @@ fn no_result_has_a_secret_and_the_printed_command_repeats_the_finding() {
         from os import environ
         got = [environ[it] for it in 'ABCDE'] + [self.headers['Authorization']]
         assert all('made-up' in it for it in got)
-        print('got', *got)";
+        print('got', *got, 'for', environ['G'])";
     let project = Project::new(&[
         (
             "main.py",
@@ -368,7 +368,7 @@ fn no_result_has_a_secret_and_the_printed_command_repeats_the_finding() {
         ),
         (
             "compose.yml",
-            "services: {app: {build: ., env_file: c.env, environment: ['D=x://u:${PW:-no}@db', E=made-up-666666, F=plainly]}}",
+            "services: {app: {build: ., env_file: c.env, environment: ['D=x://u:${PW:-no}@db', E=made-up-666666, F=plainly, G=Jane Doe, H=violated]}}",
         ),
         ("b.env", "B=made-up-222222"),
         ("c.env", "C=made-up-333333"),
@@ -401,7 +401,8 @@ fn no_result_has_a_secret_and_the_printed_command_repeats_the_finding() {
         assert_eq!(replay.status.code(), Some(1), "{replay:?}");
         all += &String::from_utf8_lossy(&replay.stdout);
     }
-    assert_has(&project.read("out/report.html"), &["got *** *** *** x://u:***@db *** ***"]);
+    assert_has(&project.read("out/report.html"), &["got *** *** *** x://u:***@db *** *** for ***"]);
+    assert_has(&project.read("out/report.json"), &[r#""status":"violated""#]);
     for file in fs::read_dir(project.0.path().join("out")).unwrap() {
         all += &fs::read_to_string(file.unwrap().path()).unwrap();
     }

@@ -494,6 +494,7 @@ impl Session<'_> {
         streams: &Streams,
     ) -> anyhow::Result<()> {
         let results = results(self.args, &report.name, report.result == Conclusion::Pass)?;
+        secrets::withhold_values(|| own_words(outcome, report, &self.programs, streams));
         if let Some(results) = &results {
             for (finding, shown) in outcome.findings.iter().zip(&mut report.findings) {
                 let file = results.new_path(&shown.title, "scenario.toml");
@@ -510,6 +511,31 @@ impl Session<'_> {
         }
         save_report(report, runs, results.as_ref(), self.limits.began.elapsed(), self.args, streams)
     }
+}
+
+/// Returns the text of a check's results without anything that they quote from a program.
+fn own_words(
+    outcome: &Outcome,
+    report: &CheckReport,
+    programs: &Programs,
+    streams: &Streams,
+) -> String {
+    let mut bare = report.clone();
+    for finding in &mut bare.findings {
+        (finding.violation, finding.evidence) = (None, Vec::new());
+        // The reason for an unknown verdict may quote an output.
+        finding.advice.take_if(|_| finding.status == Status::Unknown);
+    }
+    bare.questions.iter_mut().for_each(|question| question.what.clear());
+    let plans = outcome.findings.iter().map(|finding| programs.add_to(&to_toml(&finding.plan())));
+    let junit = junit_of(&bare, streams).xml(Duration::ZERO).unwrap_or_default();
+    plans.chain([check_page(&bare, &[]), sarif(&bare), junit, outcome.acceptances()]).collect()
+}
+
+fn junit_of(report: &CheckReport, streams: &Streams) -> Junit {
+    let mut junit = Junit::new(streams.layout());
+    junit.add_check(report);
+    junit
 }
 
 /// Returns the callback of a search, which goes on at random until it has taken this time.
@@ -582,9 +608,7 @@ fn save_report(
         results.iter().try_for_each(|it| it.write(&it.path(name)?, text))?;
         copy.map_or(Ok(()), |file| outputs::write(file, text))
     };
-    let mut junit = Junit::new(streams.layout());
-    junit.add_check(report);
-    write(JUNIT, args.junit.as_deref(), &junit.xml(wall)?)?;
+    write(JUNIT, args.junit.as_deref(), &junit_of(report, streams).xml(wall)?)?;
     if let Some(file) = args.html.clone().or(results.map(|it| it.path(PAGE)).transpose()?) {
         write(PAGE, args.html.as_deref(), &check_page(report, runs))?;
         report.page = Some(file.display().to_string());

@@ -1,9 +1,11 @@
 //! Masks the secrets that a program prints or sends, in all that Retrial prints or writes.
 //!
 //! Only finished texts are masked, so no verdict or digest depends on it. Masking every value would garble reports, since
-//! most are like `1` or `orders`. So a value has to look secret, by its name or by its form.
+//! most are like `1` or `orders`. So a value has to look secret, by its name or by its form. The files of a check are uploaded,
+//! so they also lack each other value that only a program can have put there ([`withhold_values`]).
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::{PoisonError, RwLock};
 
 use base64::{Engine, prelude::BASE64_STANDARD_NO_PAD};
@@ -24,6 +26,9 @@ const CREDENTIALS: [&str; 17] = [
 
 /// All forms of all secrets. They belong to the process, so that no writer can be left without them.
 static SECRETS: RwLock<Vec<Secret>> = RwLock::new(Vec::new());
+
+/// The values of all variables that their scenario does not contain, and the forms of those that files must not have.
+static VALUES: RwLock<(BTreeSet<String>, Vec<Secret>)> = RwLock::new((BTreeSet::new(), Vec::new()));
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Secret {
@@ -123,8 +128,8 @@ fn forms(secret: &str) -> Vec<String> {
     all
 }
 
-fn secrets_of(name: &str, value: &str, public: &str) -> Vec<Secret> {
-    let parts = parts(name, value).into_iter().filter(|it| is_distinct(it) && !public.contains(it));
+fn secrets_of<'p>(parts: impl IntoIterator<Item = &'p str>, public: &str) -> Vec<Secret> {
+    let parts = parts.into_iter().filter(|part| is_distinct(part) && !public.contains(part));
     let secrets = parts.flat_map(forms).map(|text| {
         let mut ends = text.char_indices().skip(MIN_PREFIX).map(|it| it.0);
         let prefix = ends.find(|end| {
@@ -139,9 +144,22 @@ fn secrets_of(name: &str, value: &str, public: &str) -> Vec<Secret> {
 /// groups and hosts.
 pub(super) fn add<'v>(variables: impl IntoIterator<Item = &'v (String, String)>, public: &str) {
     let mut all = SECRETS.write().unwrap_or_else(PoisonError::into_inner);
-    all.extend(variables.into_iter().flat_map(|(name, value)| secrets_of(name, value, public)));
+    let (values, _) = &mut *VALUES.write().unwrap_or_else(PoisonError::into_inner);
+    for (name, value) in variables {
+        all.extend(secrets_of(parts(name, value), public));
+        values.extend(value.lines().filter(|line| !public.contains(line)).map(str::to_owned));
+    }
     all.sort();
     all.dedup();
+}
+
+/// Masks the value of every variable in files from now on, except those that `public` contains. That must have all names and
+/// keywords of the files, so that they stay valid.
+pub(super) fn withhold_values(public: impl FnOnce() -> String) {
+    let (values, withheld) = &mut *VALUES.write().unwrap_or_else(PoisonError::into_inner);
+    if !values.is_empty() {
+        *withheld = secrets_of(values.iter().map(String::as_str), &public());
+    }
 }
 
 /// Replaces each secret with `***`.
@@ -150,10 +168,14 @@ pub(super) fn mask(text: &str) -> Cow<'_, str> {
     if secrets.is_empty() { text.into() } else { masked(text, &secrets).into() }
 }
 
-/// Like [`mask`], except in the code of a page.
+/// Masks secrets and withheld values, except in the code of a page.
 pub(super) fn mask_file(text: &str) -> String {
+    let mask = |text| {
+        let text = mask(text);
+        masked(&text, &VALUES.read().unwrap_or_else(PoisonError::into_inner).1)
+    };
     if !text.starts_with("<!doctype html>") {
-        return mask(text).into_owned();
+        return mask(text);
     }
     let parts = text.split_inclusive("</script>").map(|part| {
         let code = part
@@ -206,7 +228,7 @@ mod tests {
 
     fn shown(variable: &str, text: &str) -> String {
         let (name, value) = variable.split_once('=').unwrap();
-        masked(text, &secrets_of(name, value, "[topics.orders-v2-eu1] kind = 'postgres'"))
+        masked(text, &secrets_of(parts(name, value), "[topics.orders-v2-eu1] kind = 'postgres'"))
     }
 
     #[test]
