@@ -1,17 +1,11 @@
 //! `cargo bench --bench programs [-- [--variant=ID] [--against=BINARY] FILE...]`: the CPU overhead of running real
 //! programs in simulation.
 //!
-//! Each scenario runs alternately in virtual time and in real time. The baseline is the CPU time of the programs alone
-//! in real time. Two figures from the virtual-time run are compared with it:
+//! It reports the CPU time of the programs, the time that `retrial` spends on their intercepted system calls
+//! (`process/kernel/meter.rs`), and that of the whole trial, which adds the brokers, the simulated clients, the
+//! checkers, the report and start-up. With `--against`, it compares the whole trial with another build of `retrial`.
 //!
-//! - The programs, plus the time that `retrial` spends handling their intercepted system calls
-//!   (`process/kernel/meter.rs`).
-//! - The whole trial, which adds the brokers, the simulated clients, the checkers, the report and start-up.
-//!
-//! With `--against`, the baseline is the whole trial in another build of `retrial`, and nothing runs in real time.
-//!
-//! Without files it runs the examples that have been built (see `examples/README.md`). The real-time runs take up
-//! to eight minutes per example.
+//! Without files it runs the examples that have been built (see `examples/README.md`).
 #![allow(clippy::disallowed_methods, reason = "starts real processes and reads /proc")]
 
 use std::{
@@ -22,8 +16,8 @@ use std::{
 
 use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
-/// Number of real-time runs of a scenario. A virtual-time run precedes and follows each.
-const ROUNDS: usize = 3;
+/// Number of runs of a scenario.
+const ROUNDS: usize = 6;
 
 /// Number of runs of a scenario in each of two builds.
 const PAIRS: u32 = 10;
@@ -37,8 +31,7 @@ const TICK: f64 = 0.01;
 /// The CPU time of one run, in seconds.
 struct Cost {
     retrial: f64,
-    /// The part of `retrial`'s time spent starting programs, handling their system calls and ending them; 0 in real
-    /// time.
+    /// The part of `retrial`'s time spent starting programs, handling their system calls and ending them.
     serving: f64,
     programs: f64,
 }
@@ -52,14 +45,13 @@ fn main() -> io::Result<()> {
     let other = env::args().find_map(|it| it.strip_prefix("--against=").map(str::to_owned));
     if other.is_some() {
         println!("| scenario | other build | this build | ratio |");
-        println!("|---|---|---|---|");
     } else {
-        println!("| scenario | programs alone | with interception | ratio | whole trial | ratio |");
-        println!("|---|---|---|---|---|---|");
+        println!("| scenario | programs | interception | whole trial |");
     }
+    println!("|---|---|---|---|");
     for file in files {
         let name = file.parent().and_then(Path::file_name).unwrap_or_default().display();
-        match other.as_ref().map_or_else(|| compare(&file), |it| compare_builds(it, &file)) {
+        match other.as_ref().map_or_else(|| measure(&file), |it| compare_builds(it, &file)) {
             Ok(figures) => println!("| {name} | {figures} |"),
             Err(error) => eprintln!("{}: {error}", file.display()),
         }
@@ -78,22 +70,15 @@ fn examples() -> io::Result<Vec<PathBuf>> {
 }
 
 /// Returns the median costs of a scenario as cells of a Markdown table.
-fn compare(file: &Path) -> io::Result<String> {
-    let mut simulated = Vec::new();
-    let mut real = Vec::new();
-    for _ in 0..ROUNDS {
-        simulated.push(run(RETRIAL, file, &[])?);
-        real.push(run(RETRIAL, file, &["--real-time"])?);
-        simulated.push(run(RETRIAL, file, &[])?);
-    }
-    let alone = median(&real, |cost| cost.programs);
-    let whole = median(&simulated, |cost| cost.retrial + cost.programs);
-    let intercepted = median(&simulated, |cost| cost.serving + cost.programs);
-    if simulated.iter().any(|cost| cost.serving == 0.0) {
+fn measure(file: &Path) -> io::Result<String> {
+    let costs = (0..ROUNDS).map(|_| run(RETRIAL, file)).collect::<io::Result<Vec<_>>>()?;
+    if costs.iter().any(|cost| cost.serving == 0.0) {
         return Err(io::Error::other("retrial did not log the time that it spent on programs"));
     }
-    let cells = [intercepted, whole].map(|time| format!("{time:.2} s | {:.2}", time / alone));
-    Ok(format!("{alone:.2} s | {}", cells.join(" | ")))
+    let programs = median(&costs, |cost| cost.programs);
+    let serving = median(&costs, |cost| cost.serving);
+    let whole = median(&costs, |cost| cost.retrial + cost.programs);
+    Ok(format!("{programs:.2} s | {serving:.2} s | {whole:.2} s"))
 }
 
 /// Returns the mean costs of a whole trial in another build and in this one. A median would be a multiple of [`TICK`].
@@ -101,7 +86,7 @@ fn compare_builds(other: &str, file: &Path) -> io::Result<String> {
     let mut means = [0.0; 2];
     for _ in 0..PAIRS {
         for (mean, binary) in means.iter_mut().zip([other, RETRIAL]) {
-            let cost = run(binary, file, &[])?;
+            let cost = run(binary, file)?;
             *mean += (cost.retrial + cost.programs) / f64::from(PAIRS);
         }
     }
@@ -116,11 +101,10 @@ fn median(costs: &[Cost], part: fn(&Cost) -> f64) -> f64 {
 }
 
 /// Runs one trial. It must meet its expectations, since a program that fails immediately would look cheap.
-fn run(binary: &str, file: &Path, options: &[&str]) -> io::Result<Cost> {
+fn run(binary: &str, file: &Path) -> io::Result<Cost> {
     let variant = env::args().find(|argument| argument.starts_with("--variant="));
     let mut retrial = Command::new(binary)
         .args(["run", variant.as_deref().unwrap_or("--variant=base"), "--seed", "1"])
-        .args(options)
         .arg(file)
         .envs([("RETRIAL_LOG", "retrial_kernel::meter=debug"), ("NO_COLOR", "1")])
         .stdout(Stdio::null())
@@ -133,9 +117,7 @@ fn run(binary: &str, file: &Path, options: &[&str]) -> io::Result<Cost> {
     waitid(WaitId::Pid(Pid::from_child(&retrial)), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
     let status = fs::read_to_string(format!("/proc/{}/stat", retrial.id()))?;
     if !retrial.wait()?.success() {
-        return Err(io::Error::other(format!(
-            "its trial failed {options:?}. Has its program been built?"
-        )));
+        return Err(io::Error::other("its trial failed. Has its program been built?"));
     }
     // Fields 14 to 17 in proc_pid_stat(5): utime, stime, cutime and cstime. Field 3 is the first after the name.
     let fields = status.rsplit(')').next().unwrap_or_default().split_whitespace();

@@ -7,13 +7,11 @@ use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
     thread,
-    time::{Duration, UNIX_EPOCH},
+    time::Duration,
 };
 
 use retrial_checker::{Trial, TrialEnd};
-use retrial_history::{
-    ClientEvent, ClusterEvent, EventKind, FinalEvent, PROGRAM_FAILED, ProgramEvent,
-};
+use retrial_history::{ClientEvent, ClusterEvent, EventKind, PROGRAM_FAILED, ProgramEvent};
 use retrial_report::difference;
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial;
@@ -107,36 +105,6 @@ fn lookups_of_other_machines_fail_for_a_while() {
 }
 
 #[test]
-#[ignore = "needs Python"]
-fn a_program_does_the_same_in_real_time() {
-    let trial = run(
-        &["run.real-time=true", "producers.shop.program=[\"python3\", \"charge.py\", \"0.1\"]"],
-        1,
-    );
-    let outputs = outputs(&trial);
-    assert_eq!(outputs[..2], ["POST /charges, done", "charged 0 201"], "{outputs:?}");
-    assert!(
-        outputs.last().unwrap().starts_with("the program ended with exit code 3"),
-        "{outputs:?}"
-    );
-}
-
-#[test]
-#[ignore = "needs Linux 5.15 and ptrace"]
-#[allow(clippy::disallowed_methods, reason = "the clock that ordinary processes read")]
-fn the_world_has_the_date_of_this_computer_in_real_time() {
-    let began = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
-    let till = "[producers.till]\ntopic = 'orders'\nrecords = 1\n";
-    let changes = ["run.real-time=true", "run.heal=true", "producers.shop.program=['true']"];
-    let trial = run_with(till, &changes, 1);
-    let written = trial.history.events.iter().find_map(|event| match &event.kind {
-        EventKind::Final(FinalEvent::Log { records, .. }) => Some(records.first()?.timestamp.0),
-        _ => None,
-    });
-    assert!((began..began + 60_000).contains(&written.unwrap()), "{written:?}");
-}
-
-#[test]
 #[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_first_starts_when_the_cluster_is_there() {
     let trial = run(&["producers.shop.program=['true']", "cluster.brokers=3"], 1);
@@ -218,13 +186,11 @@ fn a_real_server_is_reached_only_if_the_file_names_it() {
 
 #[test]
 #[ignore = "needs Linux 5.15 and ptrace"]
-fn endless_output_ends_a_program_in_both_kinds_of_time() {
-    for time in ["run.real-time=false", "run.real-time=true"] {
-        let trial = run(&[time, "producers.shop.program=['yes']"], 1);
-        // Each line is an event, and so is its output.
-        assert!(trial.history.events.len() < 2 * 300_000);
-        assert!(outputs(&trial).last().unwrap().starts_with("it printed more than"));
-    }
+fn endless_output_ends_a_program() {
+    let trial = run(&["producers.shop.program=['yes']"], 1);
+    // Each line is an event, and so is its output.
+    assert!(trial.history.events.len() < 2 * 300_000);
+    assert!(outputs(&trial).last().unwrap().starts_with("it printed more than"));
 }
 
 /// True if a process has this word in its command line.
@@ -249,62 +215,28 @@ fn wait_until(what: &str, is_so: impl Fn() -> bool) {
 #[test]
 #[ignore = "needs Linux 5.15 and ptrace"]
 fn no_process_of_a_program_outlives_a_killed_run() {
-    for (number, flag) in [None, Some("--real-time")].into_iter().enumerate() {
-        // The child makes no system call, so it never learns that the run has ended.
-        let name = format!("child-{}-{number}", std::process::id());
-        let program = format!(
-            "producers.shop.program=['sh', '-c', 'sh -c \"while :; do :; done\" {name}; :']"
-        );
-        let mut retrial = Command::new(env!("CARGO_BIN_EXE_retrial"))
-            .arg("run")
-            .arg(file())
-            .args(["--set", &program])
-            .args(flag)
-            .stdout(Stdio::null())
-            .spawn()
-            .unwrap();
-        wait_until("the child began", || is_running(&name));
-        retrial.kill().unwrap();
-        retrial.wait().unwrap();
-        wait_until("the child ended", || !is_running(&name));
-    }
+    // The child makes no system call, so it never learns that the run has ended.
+    let name = format!("child-{}", std::process::id());
+    let program =
+        format!("producers.shop.program=['sh', '-c', 'sh -c \"while :; do :; done\" {name}; :']");
+    let mut retrial = Command::new(env!("CARGO_BIN_EXE_retrial"))
+        .arg("run")
+        .arg(file())
+        .args(["--set", &program])
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    wait_until("the child began", || is_running(&name));
+    retrial.kill().unwrap();
+    retrial.wait().unwrap();
+    wait_until("the child ended", || !is_running(&name));
 }
 
 #[test]
 #[ignore = "needs Linux 5.15 and ptrace"]
-fn a_container_needs_real_time() {
+fn a_container_is_refused() {
     let trial = run(&["producers.shop.program=['docker', 'run', 'shop']"], 1);
     assert!(
         matches!(&outputs(&trial)[..], [why] if why.starts_with("a container cannot be simulated"))
     );
-}
-
-/// Makes an image without files, so that no registry is needed. The container gets this computer's programs.
-fn empty_image() -> Result<PathBuf, String> {
-    let import = "tar -c --files-from /dev/null | docker import - retrial-empty";
-    environment::run(Command::new("sh").args(["-c", import]))?;
-    Ok("retrial-empty".into())
-}
-
-#[test]
-#[ignore = "needs Docker"]
-fn pauses_and_crashes_reach_a_docker_container() {
-    let image = require("a Docker engine (or leave it out with `--skip docker`)", empty_image());
-    let script = "while :; do date +%s; echo $SHOP; sleep 0.1; done";
-    let program = format!(
-        "producers.shop.program=['docker', 'run', '-v/usr:/usr:ro', '-v/lib:/lib:ro', '-v/lib64:/lib64:ro', '{}', 'sh', '-c', '{script}']",
-        image.display()
-    );
-    let steps = "[[step]]\nat = '8s'\ndo = 'pause'\nnode = 'shop'\nfor = '6s'\n\
-                 [[step]]\nat = '18s'\ndo = 'crash'\nnode = 'shop'\n";
-    let trial = run_with(
-        steps,
-        &["run.real-time=true", "run.end=19s", "producers.shop.env.SHOP={member}", &program],
-        1,
-    );
-    let outputs = outputs(&trial);
-    assert_eq!(outputs[1], "shop", "{outputs:?}");
-    let seconds: Vec<u64> = outputs.iter().filter_map(|line| line.parse().ok()).collect();
-    assert!(seconds.windows(2).any(|pair| pair[1] - pair[0] >= 3), "{seconds:?}");
-    assert!(!is_running(script));
 }

@@ -330,7 +330,7 @@ pub(super) struct Run {
     pub logs: bool,
 
     /// Replay a violation up to the moment that explains it, and print the program's line and the stacks of all its threads
-    #[arg(long, conflicts_with_all = ["seeds", "json", "real_time"])]
+    #[arg(long, conflicts_with_all = ["seeds", "json"])]
     pub stacks: bool,
 
     /// Also run this query on PostgreSQL or MariaDB at that moment, and print its rows
@@ -353,13 +353,9 @@ pub(super) struct Run {
     #[arg(long)]
     pub twice: bool,
 
-    /// Run in wall-clock time, with real programs as ordinary, unconfined processes or containers
-    #[arg(long, conflicts_with = "twice")]
-    pub real_time: bool,
-
     /// Use Apache Kafka's brokers and controllers: a version such as 4.4.0 (fetched with Maven), or the directory of an
     /// unpacked release
-    #[arg(long, value_name = "VERSION|DIR", conflicts_with = "real_time")]
+    #[arg(long, value_name = "VERSION|DIR")]
     pub kafka: Option<String>,
 
     /// Number of trials to run in parallel [default: one per core]
@@ -515,10 +511,6 @@ pub(super) struct Replay {
     #[arg(long, value_name = "TIME|EVENT", conflicts_with = "html")]
     pub until: Option<Moment>,
 
-    /// Allow a trace that was recorded in real time. Its programs run unconfined
-    #[arg(long)]
-    pub real_time: bool,
-
     /// Allow a trace that uses the Apache Kafka in this directory
     #[arg(long, value_name = "DIR")]
     pub kafka: Option<String>,
@@ -587,10 +579,6 @@ pub(super) struct Play {
     /// Play a game in the terminal
     #[arg(long, conflicts_with = "port")]
     pub terminal: bool,
-
-    /// Allow the scenario to set run.real-time. Its programs then run unconfined
-    #[arg(long)]
-    pub real_time: bool,
 }
 
 #[derive(clap::Args, Debug)]

@@ -102,7 +102,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         };
     let (plan, accepted, text) = plan(args, found.as_ref(), streams)?;
     if !plan.is_repeatable() {
-        bail!("this command needs a deterministic trial: no real time and no real server");
+        bail!("this command needs a deterministic trial, so no service can be `real`");
     }
     let options = options(args, found.as_ref(), accepted);
     match (&args.write, &found, &args.file) {

@@ -15,8 +15,6 @@ use super::{secrets, variables::Given};
 pub(super) struct Consent {
     /// The name of the subcommand.
     command: String,
-    /// Programs may run as ordinary processes or containers, which nothing confines.
-    real_time: bool,
     /// Services may connect to real servers.
     real_services: bool,
     /// The release of Apache Kafka that may be used. Its jars run unconfined while it is prepared.
@@ -27,24 +25,17 @@ pub(super) struct Consent {
 
 impl Consent {
     pub(super) fn of(command: &str, args: &Args, given: Given) -> Consent {
-        let (real_time, kafka) = match &args.subcommand {
-            Subcommands::Run(run) => (run.real_time, run.kafka.clone()),
-            Subcommands::Replay(replay) => (replay.real_time, replay.kafka.clone()),
-            Subcommands::Play(play) => (play.real_time, None),
-            Subcommands::Check(check) => (false, check.kafka.clone()),
-            Subcommands::Hunt(hunt) => (false, hunt.kafka.clone()),
-            Subcommands::Shrink(shrink) => (false, shrink.failing.kafka.clone()),
-            Subcommands::Forks(forks) => (false, forks.failing.kafka.clone()),
-            Subcommands::Compare(compare) => (false, Some(compare.kafka.clone())),
-            _ => (false, None),
+        let kafka = match &args.subcommand {
+            Subcommands::Run(run) => run.kafka.clone(),
+            Subcommands::Replay(replay) => replay.kafka.clone(),
+            Subcommands::Check(check) => check.kafka.clone(),
+            Subcommands::Hunt(hunt) => hunt.kafka.clone(),
+            Subcommands::Shrink(shrink) => shrink.failing.kafka.clone(),
+            Subcommands::Forks(forks) => forks.failing.kafka.clone(),
+            Subcommands::Compare(compare) => Some(compare.kafka.clone()),
+            _ => None,
         };
-        Consent {
-            command: command.to_owned(),
-            real_time,
-            real_services: real_time || args.real_services,
-            kafka,
-            given,
-        }
+        Consent { command: command.to_owned(), real_services: args.real_services, kafka, given }
     }
 
     /// Makes a plan ready to run: checks its permissions, and gives it the values of its variables.
@@ -81,13 +72,6 @@ impl Consent {
     /// Fails if the plan needs a permission that was not given, or something that this host lacks.
     fn check(&self, plan: &Plan) -> anyhow::Result<()> {
         let name = &plan.name;
-        if plan.run.real_time && !self.real_time {
-            bail!(
-                "{name} sets `run.real-time`, so its programs would run unconfined, with all of your rights\n  \
-                 = help: if you trust it, {}",
-                self.remedy("real-time", "")
-            );
-        }
         for (service, settings) in plan.services.iter().filter(|_| !self.real_services) {
             if let Some(server) = &settings.real {
                 bail!(
@@ -104,29 +88,29 @@ impl Consent {
             bail!(
                 "{name} sets `run.apache-kafka` to {release}, whose jars would run unconfined\n  \
                  = help: if you trust them, {}",
-                self.remedy("kafka", &format!(" {release}"))
+                self.remedy(release)
             );
         }
-        if !plan.run.real_time && (plan.has_programs() || plan.run.apache_kafka.is_some()) {
+        if plan.has_programs() || plan.run.apache_kafka.is_some() {
             retrial_trial::check_host()?;
         }
         Ok(())
     }
 
-    /// Says how to give a permission. `run` has the flags of all.
-    fn remedy(&self, flag: &str, value: &str) -> String {
+    /// Says how to allow a release of Apache Kafka. Not every command has the flag.
+    fn remedy(&self, release: &str) -> String {
         let all = args::command();
         let own = all.find_subcommand(&self.command);
-        if own.is_some_and(|it| it.get_arguments().any(|it| it.get_long() == Some(flag))) {
-            format!("pass --{flag}{value}")
+        if own.is_some_and(|it| it.get_arguments().any(|it| it.get_long() == Some("kafka"))) {
+            format!("pass --kafka {release}")
         } else {
-            format!("use `retrial run --{flag}{value}`. `retrial {}` cannot run it", self.command)
+            format!("use `retrial run --kafka {release}`. `retrial {}` cannot run it", self.command)
         }
     }
 
-    /// True if the command line asks for Apache Kafka's own brokers in virtual time.
+    /// True if the command line asks for Apache Kafka's own brokers.
     pub(super) fn simulates_apache_kafka(&self) -> bool {
-        self.kafka.is_some() && !self.real_time
+        self.kafka.is_some()
     }
 
     /// Admits a scenario and all of its variants.

@@ -9,8 +9,8 @@ use anyhow::{Context, bail};
 use retrial_checker::Trial;
 use retrial_locate::{State, locate};
 use retrial_report::{
-    BASE, Notices, REAL_TIME, RELEASE, Tally, Tone, closing, difference, logs, trial_page,
-    variant_line, write_trace,
+    BASE, Notices, RELEASE, Tally, Tone, closing, difference, logs, trial_page, variant_line,
+    write_trace,
 };
 use retrial_scenario::Problems;
 use retrial_trial::Release;
@@ -89,9 +89,6 @@ type Prepared = (Vec<Loaded>, Vec<Case>);
 /// Does everything that can fail before the first trial. The inner error lists the problems in the scenario files.
 fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared, Vec<Problems>>> {
     let mut overrides = args.overrides.clone();
-    if args.real_time {
-        overrides.push(REAL_TIME.to_owned());
-    }
     overrides.extend(args.kafka.as_deref().map(prepare_release).transpose()?);
     let mut loaded = match scenarios::load(&args.paths, &overrides)? {
         Ok(loaded) => loaded,

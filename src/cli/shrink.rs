@@ -26,7 +26,7 @@ const BAR: u64 = 20;
 fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial, Find)> {
     let plan = scenarios::load_plan(&args.file, &args.overrides, args.variant.as_deref(), streams)?;
     if !plan.is_repeatable() {
-        bail!("this command needs a deterministic trial: no real time and no real server");
+        bail!("this command needs a deterministic trial, so no service can be `real`");
     }
     let job = Job { seed: args.seed.unwrap_or(plan.run.seed), plan, variant: None };
     let trial = job.run();

@@ -24,8 +24,7 @@ pub struct WorldOptions {
     pub keeps_messages: bool,
     /// Makes the run diverge from the seed's ordinary run at a given time.
     pub fork: Option<Fork>,
-    /// The wall time at the start; 2026-01-01T00:00:00Z by default. Needed alongside processes that read the real
-    /// clock.
+    /// The wall time at the start; 2026-01-01T00:00:00Z by default.
     pub start_time: Option<WallTime>,
 }
 

@@ -49,7 +49,6 @@ const FENCED: &[(&str, &[&str], &str)] = &[
             "src/env/real",
             "src/cli",
             "src/process",
-            "src/testbed/machines/real_time",
             "src/testbed/sinks/http/relay",
             "src/testbed/apache",
         ],

@@ -51,11 +51,11 @@ fn a_message_that_several_commands_print_names_the_command_of_each_flag() {
 #[test]
 fn a_command_without_the_flag_of_a_permission_refers_to_run() {
     let (_dir, file) = small();
-    let error = |command| retrial(&[command, &file, "--set=run.real-time=true"]).2;
-    assert_has(&error("run"), &["pass --real-time"]);
-    for command in ["check", "hunt", "shrink", "forks", "diff"] {
-        assert_has(&error(command), &["use `retrial run --real-time`"]);
-    }
+    let text = "scenario = 1\ntitle = 's'\ntopics.t = {}\nproducers.p.program = ['true']\nrun.apache-kafka = './kafka'";
+    crate::scenarios::write(file.as_ref(), text).unwrap();
+    assert_has(&retrial(&["run", &file]).2, &["pass --kafka ./kafka"]);
+    let error = retrial(&["book", &format!("{file}.site"), "--lessons", &file]).2;
+    assert_has(&error, &["use `retrial run --kafka ./kafka`"]);
 }
 
 #[test]

@@ -26,7 +26,6 @@ fn with_program(dir: &TempDir, body: &str, rest: &str) -> [String; 2] {
 fn only_a_flag_lets_a_scenario_leave_the_simulation() {
     let dir = tempfile::tempdir().unwrap();
     for (rest, flag) in [
-        ("run.real-time = true", "--real-time"),
         ("services.db.real = 'localhost:1'", "--real-services"),
         ("run.apache-kafka = './kafka'", "--kafka ./kafka"),
     ] {
@@ -137,8 +136,5 @@ fn steps_and_chaos_reach_the_files_of_a_program() {
     assert!(!shows(&steps("crash", "wipe-disk"), "found 1", 1));
     for faults in [&steps("power-loss", "heal-disk"), chaos] {
         assert!(shows(faults, "found 1 and less", 20), "{faults}");
-        let (exit, _, err) = retrial(&["run", &file, "--real-time"]);
-        assert_eq!(exit, Exit::BadInput);
-        assert_has(&err, &["a power loss cannot reach its files"]);
     }
 }

@@ -6,7 +6,7 @@ use retrial_env::Env;
 use retrial_trap::{ClockPage, Launch, Supervisor, Syscall};
 
 use crate::{
-    Hosts, Observer, Program, Reaper,
+    Hosts, Observer, Program,
     abi::arguments::Fd,
     calls,
     clocks::Clocks,
@@ -25,6 +25,7 @@ use crate::{
     numbers::Numbers,
     objects::Objects,
     paths::Paths,
+    reaper::Reaper,
     reporter::Reporter,
     sandbox::Sandbox,
     sockets::{Sockets, Stack},

@@ -56,6 +56,7 @@ mod dns;
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux has a sandbox"))]
 mod machine_files;
 mod program;
+#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux runs programs"))]
 mod reaper;
 
 cfg_if::cfg_if! {
@@ -132,7 +133,6 @@ pub use dns::Hosts;
 pub use machine_files::{backdate, copy_tree, remove_tree};
 pub use program::{
     DumpedThread, FileCall, FileChange, FileObserver, FileWrites, Files, HostError, MachineFiles,
-    Observer, Output, OutputLimit, Program, Repeatability, Runtime, StackDump, Termination, Timer,
-    Writer,
+    Observer, Output, Program, Repeatability, Runtime, StackDump, Termination, Timer, Writer,
 };
-pub use reaper::{Reaper, host_command};
+pub use reaper::host_command;

@@ -103,23 +103,6 @@ impl MachineFiles {
 }
 
 impl Program {
-    /// Prepares the program to run on the host's paths, in real time: copies its source, and adds the inherited
-    /// variables, `HOME` and `TMPDIR` to its environment.
-    ///
-    /// # Errors
-    /// Fails if the source cannot be read, or the copy cannot be written.
-    pub fn use_host_paths(&mut self) -> io::Result<()> {
-        self.copy_source()?;
-        let mut variables = std::mem::take(&mut self.files.inherited);
-        for (name, directory) in [("HOME", "home"), ("TMPDIR", "tmp")] {
-            let directory = self.files.private.join(directory);
-            create_directory(&directory, 0o755)?;
-            variables.push((name.into(), directory.into()));
-        }
-        self.add_missing_variables(variables);
-        Ok(())
-    }
-
     /// Adds those of the variables that its environment does not have.
     pub fn add_missing_variables(&mut self, variables: Vec<(OsString, OsString)>) {
         for (name, value) in variables {
@@ -133,7 +116,7 @@ impl Program {
     ///
     /// # Errors
     /// Fails if the source cannot be read, or the copy cannot be written.
-    pub fn copy_source(&self) -> io::Result<()> {
+    pub(crate) fn copy_source(&self) -> io::Result<()> {
         let marker = self.files.copy_marker();
         let Some(source) = self.files.source.as_ref().filter(|_| !marker.exists()) else {
             return Ok(());

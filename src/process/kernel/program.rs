@@ -35,27 +35,6 @@ pub struct MachineFiles {
     pub dependencies: Option<crate::Dependencies>,
 }
 
-/// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.
-#[derive(Default)]
-pub struct OutputLimit {
-    bytes: usize,
-    lines: usize,
-}
-
-impl OutputLimit {
-    /// Counts these bytes.
-    pub fn add(&mut self, bytes: &[u8]) {
-        self.bytes += bytes.len();
-        self.lines += bytes.iter().filter(|byte| **byte == b'\n').count();
-    }
-
-    /// Returns an error message if the program has printed more than 16 MiB or 200,000 lines.
-    pub fn excess(&self) -> Option<String> {
-        let is_too_much = self.bytes > 16 << 20 || self.lines > 200_000;
-        is_too_much.then(|| "it printed more than 16 MiB or 200,000 lines".to_owned())
-    }
-}
-
 /// A program that a machine runs.
 #[derive(Clone, Debug)]
 pub struct Program {
@@ -357,7 +336,7 @@ pub enum Repeatability {
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum HostError {
     #[error(
-        "programs run in virtual time only on Linux, on x86-64 or ARM. Use a container, or `retrial run --real-time`"
+        "real programs run only on Linux, on x86-64 or ARM. Run Retrial in a Linux container or virtual machine"
     )]
     Platform,
     #[error("this host cannot run programs in virtual time: {0}")]

@@ -15,21 +15,20 @@ pub fn host_command(program: impl AsRef<OsStr>) -> Command {
     Command::new(program)
 }
 
-/// Waits for a line or end of file on stdin, kills a process group, then runs the remaining arguments as a command.
-const SCRIPT: &str = r#"read -r line; kill -KILL "-$1"; shift; "$@""#;
+/// Waits for a line or end of file on stdin, and kills a process group.
+const SCRIPT: &str = r#"read -r line; kill -KILL "-$1""#;
 
 /// A helper shell that kills a process group when this value is dropped or this process dies.
-pub struct Reaper(Child);
+pub(crate) struct Reaper(Child);
 
 impl Reaper {
-    /// Guards the process group `group`. The optional command `then` runs after the group has been killed.
+    /// Guards the process group `group`.
     ///
     /// # Errors
     /// Fails if the shell cannot be started.
-    pub fn spawn(group: u32, then: &[String]) -> io::Result<Self> {
+    pub fn spawn(group: u32) -> io::Result<Self> {
         let shell = host_command("/bin/sh")
             .args(["-c", SCRIPT, "retrial-reaper", &group.to_string()])
-            .args(then)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use crate::{Observer, Output, OutputLimit, Writer, errno::Errno, tasks::Tasks};
+use crate::{Observer, Output, Writer, errno::Errno, tasks::Tasks};
 
 /// The most unsupported calls that are reported for one program, which can invent call numbers.
 const MAX_REPORTS: usize = 32;
@@ -49,5 +49,26 @@ impl Reporter {
     /// Says which limit on its output the program has exceeded, if any. It will then be stopped.
     pub fn excess(&self) -> Option<String> {
         self.printed.excess()
+    }
+}
+
+/// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.
+#[derive(Default)]
+struct OutputLimit {
+    bytes: usize,
+    lines: usize,
+}
+
+impl OutputLimit {
+    /// Counts these bytes.
+    fn add(&mut self, bytes: &[u8]) {
+        self.bytes += bytes.len();
+        self.lines += bytes.iter().filter(|byte| **byte == b'\n').count();
+    }
+
+    /// Returns an error message if the program has printed more than 16 MiB or 200,000 lines.
+    fn excess(&self) -> Option<String> {
+        let is_too_much = self.bytes > 16 << 20 || self.lines > 200_000;
+        is_too_much.then(|| "it printed more than 16 MiB or 200,000 lines".to_owned())
     }
 }

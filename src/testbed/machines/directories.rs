@@ -96,14 +96,12 @@ impl TrialDirectories {
     /// # Errors
     /// Fails if it cannot be created, or if this host cannot run its programs.
     pub fn new(plan: &Plan, seed: u64) -> Result<Self, DirectoriesError> {
-        if !plan.run.real_time {
-            check_host()?;
-        }
+        check_host()?;
         Self::create(plan, seed).map_err(DirectoriesError::Create)
     }
 
     fn create(plan: &Plan, seed: u64) -> io::Result<Self> {
-        // In real time programs see the path, so it is the same for the same trial, unless that is taken.
+        // In case a program sees the path, it is the same for the same trial, unless that is taken.
         let anywhere = Plan { folder: String::new(), name: String::new(), ..plan.clone() };
         let mut content = DefaultHasher::new();
         (format!("{anywhere:?}"), seed).hash(&mut content);

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 /// The environment variable from which every JVM reads additional options.
-pub const JAVA_TOOL_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
+const JAVA_TOOL_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
 
 /// Adds an option before the existing ones, so that the scenario's own options and the command line override it.
 pub fn add_jvm_option(environment: &mut Vec<(OsString, OsString)>, option: &str) {

@@ -9,7 +9,6 @@
 //! | `tuning`, `compile_caches` | makes the starts of programs cheaper |
 //! | `java`, `jvm_options` | builds Java code, and tunes a JVM |
 //! | `cache` | keeps prepared files between commands |
-//! | `real_time` | ordinary processes or containers, in real time |
 //! | `failures` | failing calls and lookups, and delayed commits |
 //! | `spans` | samples durations |
 
@@ -27,7 +26,6 @@ mod machines;
 mod network;
 mod observe;
 mod printed;
-pub mod real_time;
 mod spans;
 mod tuning;
 

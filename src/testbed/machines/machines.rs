@@ -10,7 +10,7 @@ use retrial_sim::{MachineOptions, World};
 use retrial_types::SortedMap;
 use tokio::sync::Notify;
 
-use crate::{failures::Failures, real_time::Handle};
+use crate::failures::Failures;
 
 /// How a program ended by itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -87,8 +87,6 @@ struct Machine {
     failures: Failures,
     /// Ties its real files to its simulated disk; `None` if it has none, or no fault is aimed at them.
     disk: Option<MachineDisk>,
-    /// The program's operating system process, in real-time mode.
-    process: Option<Handle>,
     /// Where Apache Kafka keeps its logs, in real files.
     log_directory: Option<PathBuf>,
     /// The names of the additional clients in its process, such as `billing/1+audit`.
@@ -137,7 +135,6 @@ impl Machines {
             deployment: Deployment::default(),
             failures: Failures::default(),
             disk: None,
-            process: None,
             log_directory: None,
             clients: Vec::new(),
         };
@@ -220,11 +217,6 @@ impl Machines {
     /// Returns the simulated disk behind a machine's real files, if it has one.
     pub fn mounted_disk(&self, node: &str) -> Option<MachineDisk> {
         self.by_name.lock().get(node)?.disk.clone()
-    }
-
-    /// Records the operating system process that runs the machine's program.
-    pub fn set_process(&self, node: &str, process: Handle) {
-        self.change(node, |machine| machine.process = Some(process));
     }
 
     /// Returns `None` for a machine that does not exist.
@@ -466,7 +458,6 @@ impl Machines {
         if self.status(node) == Some(Status::Running) {
             self.change(node, |machine| machine.status = Status::Paused);
             self.world.pause(node);
-            self.change(node, |machine| machine.process.iter().for_each(Handle::pause));
             self.record_of_all(node, cause, MachineEvent::Paused);
         }
     }
@@ -476,7 +467,6 @@ impl Machines {
         if self.status(node) == Some(Status::Paused) {
             self.change(node, |machine| machine.status = Status::Running);
             self.world.resume(node);
-            self.change(node, |machine| machine.process.iter().for_each(Handle::resume));
             self.record_of_all(node, cause, MachineEvent::Resumed);
         }
     }

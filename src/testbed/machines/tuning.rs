@@ -57,7 +57,7 @@ impl Tuning {
     /// # Errors
     /// Fails if the user's cache cannot be written.
     pub fn new(plan: &Plan, caches: StartCaches) -> Result<Tuning, CacheError> {
-        if plan.run.tune_runtimes != Some(true) || plan.run.real_time {
+        if plan.run.tune_runtimes != Some(true) {
             return Ok(Tuning::default());
         }
         if let StartCaches::Made(all) = &caches {

@@ -218,9 +218,7 @@ impl ChaosFault {
             | ChaosFault::Flaky => plan.is_simulated_service(&name),
             ChaosFault::DelayCommit => plan.can_delay_commit(&name),
             ChaosFault::FailingDisk => plan.cluster.broker_names().any(|it| it == name),
-            ChaosFault::FailLookups | ChaosFault::FullDisk => {
-                plan.runs_program(&name) && !plan.run.real_time
-            }
+            ChaosFault::FailLookups | ChaosFault::FullDisk => plan.runs_program(&name),
             // A simulated service has no graceful shutdown.
             ChaosFault::Stop => !plan.services.contains_key(&name),
             _ => true,

@@ -39,9 +39,9 @@ impl Plan {
         Some(given?.map_or(GRACE_PERIOD, |period| period.0))
     }
 
-    /// True if the trial is deterministic, which it is unless it uses real time or a real server.
+    /// True if the trial is deterministic, which it is unless it uses a real server.
     pub fn is_repeatable(&self) -> bool {
-        !self.run.real_time && self.services.values().all(|service| service.real.is_none())
+        self.services.values().all(|service| service.real.is_none())
     }
 
     /// True if the trial runs a real program: a client, a server, or the command of an expectation.

@@ -12,16 +12,12 @@ const TIME_TO_SETTLE: Duration = Duration::from_secs(3600);
 /// and kafka-python's request timeout (305 s).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(360);
 
-/// The default in real time, where a person is waiting.
-const IDLE_TIMEOUT_IN_REAL_TIME: Duration = Duration::from_secs(60);
-
 impl Plan {
     /// Returns how long the trial waits for a real program while there is no progress.
     pub fn idle_timeout(&self) -> Duration {
-        let default = if self.run.real_time { IDLE_TIMEOUT_IN_REAL_TIME } else { IDLE_TIMEOUT };
         self.run
             .idle_timeout
-            .map_or(default, |timeout| timeout.0)
+            .map_or(IDLE_TIMEOUT, |timeout| timeout.0)
             .max(self.output_delay().saturating_mul(2))
     }
 

@@ -169,34 +169,30 @@ pub struct RunPlan {
     /// count as progress. If the program could still act when the timeout expires, because it is sleeping, waiting for
     /// a response or holding uncommitted records, its unfinished work is reported as unknown. If a producer is cut off,
     /// so is the work of the groups that consume its topics. The default is 6 minutes, slightly more than the longest
-    /// timeouts of Kafka's clients, or 1 minute in real time.
+    /// timeouts of Kafka's clients.
     ///
     /// When all work is done, the trial waits once more, within this timeout, for timers that a consumer set while
     /// working: a sleep, a timer with its own thread, or any other timed wait of up to 30 seconds. Timers inside an
     /// event loop (asyncio, Node.js, Go) are not visible; set `end` to a later time to wait for those.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_timeout: Option<Span>,
-    /// If true, the trial runs in real time. Programs are then ordinary processes or containers, and the run is not
-    /// deterministic.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub real_time: bool,
     /// Runs the brokers and controllers of Apache Kafka instead of Retrial's: a release such as "4.4.0", or the
     /// directory of an unpacked one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub apache_kafka: Option<String>,
     /// The probability that a thread of a real Java program is preempted for a few milliseconds before each
     /// `synchronized` and each call into `java.util.concurrent`. With 0, and in other languages, threads switch only at
-    /// system calls. It has no effect in real time.
+    /// system calls.
     #[serde(skip_serializing_if = "is_default")]
     pub thread_switches: f64,
     /// How late a real program may be woken while its event loop ticks every millisecond without work, as that of KafkaJS
     /// does. This makes such a program far cheaper to run. I/O still wakes it at once, and with "100ms" its longer
-    /// timers take at most twice as long. It has no effect on other programs, or in real time.
+    /// timers take at most twice as long. It has no effect on other programs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timer_slack: Option<Span>,
     /// If true, real programs start faster. A JVM gets options for a short life, and its Spring Boot jar is unpacked. After
     /// the first serial run, it has an archive of its classes, and Python and Node.js have their compile caches. `retrial
-    /// check` sets it, unless it is false. It has no effect in real time.
+    /// check` sets it, unless it is false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tune_runtimes: Option<bool>,
     /// Set while `retrial check` discovers a scenario. Not a key of scenario files.
@@ -214,7 +210,6 @@ impl Default for RunPlan {
             heal: true,
             limit: None,
             idle_timeout: None,
-            real_time: false,
             apache_kafka: None,
             thread_switches: 0.0,
             timer_slack: None,

@@ -15,9 +15,9 @@ use retrial_history::{
 };
 use retrial_kernel::{FileObserver, Hosts, MachineFiles, Observer, Output, Termination, Writer};
 use retrial_machines::{
-    Deployment, Exit, StderrTail, TrialDirectories, Writers, add_jvm_option, failure,
+    Deployment, Exit, StderrTail, TrialDirectories, Writers, failure,
     java::{AgentError, switch_threads},
-    real_time, shortened, with_host_names,
+    shortened, with_host_names,
 };
 use retrial_model::machine_of;
 use retrial_plan::{Alias, Command, Environment, Plan, RealServer, Span, expand_member, host_name};
@@ -124,13 +124,10 @@ fn variables(
     all
 }
 
-/// Prepares a program to run on the host's paths, as it does in real time.
-fn use_host_paths(program: &mut retrial_kernel::Program) -> io::Result<()> {
-    program.use_host_paths()?;
-    // A JVM ignores `TMPDIR`.
-    let temporary = program.files.private.join("tmp");
-    add_jvm_option(&mut program.environment, &format!("-Djava.io.tmpdir={}", temporary.display()));
-    Ok(())
+/// True for a command such as `docker run`. The container would be a process of the engine, outside of the simulation.
+fn starts_container(program: &retrial_kernel::Program) -> bool {
+    ["docker", "podman", "nerdctl"].iter().any(|tool| program.file.ends_with(tool))
+        && program.arguments.first().is_some_and(|verb| verb == "run")
 }
 
 impl RealProgram {
@@ -144,7 +141,7 @@ impl RealProgram {
         let mut environment =
             variables(&self.node, self.host_name(), self.index, &given, &self.context.brokers);
         let run = &self.context.trial.plan.run;
-        if run.thread_switches > 0.0 && !run.real_time {
+        if run.thread_switches > 0.0 {
             switch_threads(run.thread_switches, &mut environment)?;
         }
         Ok((program.unwrap_or_else(|| self.command.clone()), environment))
@@ -225,15 +222,8 @@ impl RealProgram {
         if let Some(authority) = self.context.security.authority() {
             trust(authority, &mut program);
         }
-        if real_time::starts_container(&program.file, &program.arguments) {
-            if !self.context.trial.plan.run.real_time {
-                let why = "a container cannot be simulated: name the program's own command, \
-                           or use `retrial run --real-time`";
-                return Err(why.into());
-            }
-            program.copy_source().map_err(no_folder)?;
-        } else if self.context.trial.plan.run.real_time {
-            use_host_paths(&mut program).map_err(no_folder)?;
+        if starts_container(&program) {
+            return Err("a container cannot be simulated: name the program's own command".into());
         }
         Ok(program)
     }
@@ -290,25 +280,13 @@ impl RealProgram {
             self.is_discovered().then(|| Arc::clone(&self.context.trial.plan)),
             observer,
         );
-        let ending = if self.context.trial.plan.run.real_time {
-            real_time::run(
-                &env,
-                &program,
-                &self.context.brokers,
-                observer,
-                shutdown_signal,
-                |handle| self.context.trial.machines.set_process(&self.node, handle),
-            )
-            .await
+        let env = with_host_names(env, &self.context.trial.plan, &self.context.trial.machines);
+        let env = if self.is_discovered() {
+            with_catch_all(env, &self.context.trial.plan, &self.context.probes.routes)
         } else {
-            let env = with_host_names(env, &self.context.trial.plan, &self.context.trial.machines);
-            let env = if self.is_discovered() {
-                with_catch_all(env, &self.context.trial.plan, &self.context.probes.routes)
-            } else {
-                env
-            };
-            retrial_kernel::run(&env, &program, names, observer, shutdown_signal).await
+            env
         };
+        let ending = retrial_kernel::run(&env, &program, names, observer, shutdown_signal).await;
         watch.finish(&ending);
         let stderr = watch.streams().stderr_tail.to_string();
         self.on_exit(&ending, &stderr)

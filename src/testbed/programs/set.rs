@@ -119,7 +119,7 @@ impl Programs {
         real.current_version()?;
         let Context { plan, machines, .. } = &self.context.trial;
         machines.add(real.node.clone(), program);
-        if !plan.run.real_time && is_disk_at_risk(plan, &real.node) {
+        if is_disk_at_risk(plan, &real.node) {
             machines.mount_disk(&real.node, None);
         }
         machines.set_grace_period(&real.node, plan.grace_period(&real.node));

@@ -56,7 +56,7 @@ pub use logs::{logs, printed};
 pub use moment::{Moment, moment};
 pub use notices::Notices;
 pub(crate) use origin::engine;
-pub use origin::{BASE, Origin, REAL_TIME, RELEASE, env_flags, quoted};
+pub use origin::{BASE, Origin, RELEASE, env_flags, quoted};
 pub use page::{closing, takeaway, trial_page};
 pub use picture::{Cell, Change, Picture, Row, Table, picture};
 pub use repeat::difference;

@@ -36,9 +36,6 @@ impl Notices {
     pub fn of(trial: &Trial) -> Notices {
         let mut notices =
             Notices { random_addresses: trial.has_random_addresses, ..Notices::default() };
-        if trial.plan.run.real_time {
-            notices.escapes.insert("it ran in real time".to_owned());
-        }
         for event in &trial.history.events {
             let kind = match event.kind.program() {
                 Some(ProgramEvent::Escaped { .. }) => &mut notices.escapes,

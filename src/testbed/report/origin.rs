@@ -21,9 +21,6 @@ pub struct Origin {
 /// The prefix of the override that `--kafka` sets.
 pub const RELEASE: &str = "run.apache-kafka=";
 
-/// The override that `--real-time` sets.
-pub const REAL_TIME: &str = "run.real-time=true";
-
 impl Origin {
     /// Returns `retrial run FILE --seed 17 --variant acks-all --set producers.shop.config.acks=all`.
     pub fn reproduce(&self, variant: Option<&str>, seed: u64) -> String {
@@ -53,7 +50,6 @@ impl Origin {
         for set in &self.overrides {
             let option = match set.strip_prefix(RELEASE) {
                 Some(release) => format!(" --kafka {}", quoted(release)),
-                None if set == REAL_TIME => " --real-time".to_owned(),
                 None => format!(" --set {}", quoted(set)),
             };
             line.push_str(&option);

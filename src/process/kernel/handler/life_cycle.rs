@@ -4,11 +4,11 @@
 use retrial_trap::{ExitStatus, Pid, Syscall};
 
 use crate::{
-    Reaper,
     errno::Errno,
     futex,
     kernel::Kernel,
     objects::Object,
+    reaper::Reaper,
     signals::Mask,
     tasks::{Thread, ThreadState},
     translation,
@@ -25,7 +25,7 @@ impl Kernel {
             return Ok(());
         }
         if self.reaper.is_none() {
-            self.reaper = Some(Reaper::spawn(self.supervisor.first() as u32, &[])?);
+            self.reaper = Some(Reaper::spawn(self.supervisor.first() as u32)?);
         }
         let pid = pending.virtual_tid;
         let mut arguments =

@@ -23,9 +23,6 @@ pub(super) fn caller(
     at: Cursor<'_>,
     found: &mut Findings,
 ) {
-    if plan.run.real_time {
-        found.add(at.header, "a caller runs only in virtual time");
-    }
     let requests = i64::try_from(caller.requests).unwrap_or(i64::MAX);
     within("requests", requests, 1..=MAX_REQUESTS, at, found);
     within("retries", caller.retries, 0..=MAX_RETRIES, at, found);

@@ -60,7 +60,7 @@ impl Clients<'_> {
         for (name, service) in &plan.services {
             let at = top.inner("services").inner(name);
             self.name(name, Subject::Service, at.header, found);
-            super::services::service(service, plan, at, found);
+            super::services::service(service, at, found);
         }
         for name in plan.servers.keys() {
             let at = top.inner("servers").inner(name);

@@ -47,9 +47,6 @@ pub(super) fn cluster(cluster: &ClusterPlan, at: Cursor<'_>, found: &mut Finding
 }
 
 pub(super) fn security(plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
-    if plan.run.real_time && plan.security != Default::default() {
-        found.add(at.header, "TLS and SASL are available only in virtual time");
-    }
     for (user, password) in &plan.security.users {
         if user.is_empty() || password.is_empty() {
             found.add(at.inner("users").entry(user), "a user needs a name and a password");

@@ -99,9 +99,6 @@ impl Expectations<'_> {
             (None, Some(command)) => {
                 programs::command_at("command", command, at, found);
                 self.references.resolve(of, place, state.subjects(), found);
-                if self.plan.run.real_time {
-                    found.add(at.entry("command"), "a `command` runs only in virtual time");
-                }
             }
             (None, None) if self.references.names.kinds(of) == [Subject::Server] => {
                 found.add(at.header, "the state of a server needs a `query` or a `command`");
@@ -129,7 +126,7 @@ impl Expectations<'_> {
             found.add(at.entry("in"), format!("`{of}` has no `program`, and so no SQLite file"));
         }
         let places = [at.value("in"), at.value("query")];
-        programs::sqlite(file.as_deref().unwrap_or_default(), query, self.plan, places, found);
+        programs::sqlite(file.as_deref().unwrap_or_default(), query, places, found);
     }
 
     /// Checks a group and a partition: `billing orders-0`.

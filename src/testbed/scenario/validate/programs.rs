@@ -132,7 +132,7 @@ pub(super) fn effect(
         Observable::Rows { query, database: name }
             if !whole.servers.contains_key(name) && name.contains(['.', '/']) =>
         {
-            sqlite(name, query, whole, [place; 2], found);
+            sqlite(name, query, [place; 2], found);
         }
         Observable::Rows { database: name, .. } => database(name, whole, references, place, found),
         Observable::Topic(topic) => {
@@ -194,10 +194,7 @@ pub(super) fn database(
 }
 
 /// Checks the path of an SQLite file and a query of it, which are at these places.
-pub(super) fn sqlite(path: &str, query: &str, plan: &Plan, at: [Place; 2], found: &mut Findings) {
-    if plan.run.real_time {
-        found.add(at[0], "an SQLite file is read only in virtual time");
-    }
+pub(super) fn sqlite(path: &str, query: &str, at: [Place; 2], found: &mut Findings) {
     let names: Vec<_> = path.split('/').collect();
     if names.contains(&"..") || matches!(names[..], [.., "" | "."]) {
         found

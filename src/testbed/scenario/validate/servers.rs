@@ -28,10 +28,6 @@ const RESERVED_IN_MYSQL: [&str; 14] = [
 
 pub(super) fn server(name: &str, plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
     let server = &plan.servers[name];
-    if plan.run.real_time {
-        let help = format!("start it yourself, and write [services.{name}] with `real`");
-        found.add(at.header, "a server runs only in virtual time").help(help);
-    }
     match (server.kind, &server.program) {
         (None, None) => {
             found

@@ -1,6 +1,6 @@
 //! Checks simulated HTTP services.
 
-use retrial_plan::{Plan, RoutePlan, ServicePlan};
+use retrial_plan::{RoutePlan, ServicePlan};
 
 use super::{
     cluster::check_probability,
@@ -11,15 +11,13 @@ use crate::problem::{Findings, Place};
 /// The headers by which a client finds the end of a response.
 const FRAMING: [&str; 2] = ["content-length", "transfer-encoding"];
 
-pub(super) fn service(service: &ServicePlan, plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
+pub(super) fn service(service: &ServicePlan, at: Cursor<'_>, found: &mut Findings) {
     within("port", service.port, 1..=u16::MAX.into(), at, found);
     response(service.status, [Some(service.fails), Some(service.loses_responses)], at, found);
     let (has_names, has_routes) = (!service.names.is_empty(), !service.routes.is_empty());
     for (key, is_given) in [("names", has_names), ("routes", has_routes)] {
         if is_given && service.real.is_some() {
             found.add(at.entry(key), format!("`{key}` does not apply to a `real` server"));
-        } else if is_given && plan.run.real_time && key != "routes" {
-            found.add(at.entry(key), format!("a service has `{key}` only in virtual time"));
         }
     }
     for (index, (call, route)) in service.routes.iter().enumerate() {

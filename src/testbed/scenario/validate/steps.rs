@@ -147,8 +147,7 @@ impl Steps<'_> {
                 if !matches!(who, NodeRef::Party(..))
                     && !ChaosFault::FailLookups.applies_to(who, self.plan)
                 {
-                    let message =
-                        format!("`{who}` is not a real program that runs in virtual time");
+                    let message = format!("`{who}` is not a real program");
                     found
                         .add(node, message)
                         .help("only those look up names. Use `network-partition`");
@@ -160,10 +159,6 @@ impl Steps<'_> {
             Action::Send { .. } => self.send(action, at, found),
             Action::Start { actor } => {
                 self.references.check(actor, at.value("node"), Subject::CLIENTS, found);
-            }
-            Action::PowerLoss { node: who } => {
-                self.target(action, at, found);
-                power_loss(self.plan, who, node, found);
             }
             Action::Stop { node: who } => self.stop(who, node, found),
             Action::Deploy { node: who, program, .. }
@@ -316,13 +311,10 @@ impl Steps<'_> {
         self.references.node(who, place, found);
     }
 
-    /// Checks the target of a disk fault: a broker, a controller, or a real program in virtual time.
+    /// Checks the target of a disk fault: a broker, a controller, or a real program.
     fn disk(&self, who: &NodeRef, place: Place, found: &mut Findings) {
         if !self.plan.runs_program(&who.to_string()) {
             self.server_disk(who, place, found);
-        } else if self.plan.run.real_time {
-            let message = format!("`{who}` runs in real time, so its disk is not simulated");
-            found.add(place, message).help("remove `real-time`, or this step");
         }
     }
 
@@ -390,14 +382,6 @@ impl Steps<'_> {
         } else if number.is_some_and(|number| number > MAX_BROKERS) {
             found.add(place, format!("at most {MAX_BROKERS} brokers are supported"));
         }
-    }
-}
-
-/// Checks that a power loss of this machine would take its unsynced writes.
-pub(super) fn power_loss(plan: &Plan, who: &NodeRef, place: Place, found: &mut Findings) {
-    if plan.run.real_time && plan.runs_program(&who.to_string()) {
-        let message = format!("`{who}` runs in real time, so a power loss cannot reach its files");
-        found.add(place, message).help("use `crash` instead, or run in virtual time");
     }
 }
 

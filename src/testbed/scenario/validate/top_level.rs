@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use retrial_config::{BrokerConfig, Side};
-use retrial_plan::{ChaosFault, ChaosPlan, End, NodeRef, Plan, SetupPlan, Span};
+use retrial_plan::{ChaosPlan, End, NodeRef, Plan, SetupPlan, Span};
 
 use super::settings::{self, CheckedSettings};
 use super::{
@@ -63,10 +63,6 @@ pub(crate) fn plan(
     Steps { references, plan }.all(top.list("step").collect(), found);
     if let Some(chaos) = &plan.chaos {
         self::chaos(plan, chaos, references, top.inner("chaos"), found);
-        let nodes = chaos.targets(ChaosFault::PowerLoss, plan);
-        for node in nodes.iter().filter(|_| chaos.faults.contains(&ChaosFault::PowerLoss)) {
-            super::steps::power_loss(plan, node, top.inner("chaos").value("nodes"), found);
-        }
     }
     Expectations { references, plan }.all(&plan.expectations, top.list("expect").collect(), found);
     if plan.run.apache_kafka.is_some() {

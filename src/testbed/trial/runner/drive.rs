@@ -14,8 +14,7 @@ use retrial_history::{
     TrialEvent, cut_off_reason,
 };
 use retrial_machines::{
-    Machines, Placement, Status, Tuning, add_brokers, bootstrap, contents, real_time::keep_pace,
-    transactions,
+    Machines, Placement, Status, Tuning, add_brokers, bootstrap, contents, transactions,
 };
 use retrial_model::Timelines;
 use retrial_plan::{Action, End, Plan, ServiceCall, Start};
@@ -305,9 +304,6 @@ impl Driver {
         let limit = self.plan.limit().0;
         self.record(TrialEvent::Phase { phase: Phase::Load });
         self.world.spawn(Box::pin(Arc::clone(&self.nemesis).run_timers()));
-        if self.plan.run.real_time {
-            self.world.spawn(Box::pin(keep_pace(self.world.clone())));
-        }
         for node in self.placement.controllers().chain(self.placement.brokers()) {
             self.machines.start(&node, None);
         }

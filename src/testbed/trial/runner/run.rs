@@ -11,7 +11,7 @@ use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_tria
 use retrial_env::WallTime;
 use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder, Setup};
 use retrial_kernel::Repeatability;
-use retrial_machines::{StartCaches, Tuning, real_time};
+use retrial_machines::{StartCaches, Tuning};
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
 use retrial_programs::{Inspected, Inspection, Inspector, Observations};
@@ -215,9 +215,7 @@ fn run_here(
         recorder.keep_system_log();
     }
     let after_setup = snapshot.as_ref().map(|it| it.start_time(options.start_time));
-    // A broker rejects timestamps in the future, so its clock must agree with that of real processes.
-    let began =
-        plan.run.real_time.then(real_time::wall_time).or(after_setup).or(options.start_time);
+    let began = after_setup.or(options.start_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
     let stage = snapshot.as_ref().map_or(Ok(stage), |it| it.begin(&recorder));
     let sinks = stage.and_then(|stage| {
@@ -275,10 +273,8 @@ fn run_here(
     (trial, named(&driven.kept), driven.observations)
 }
 
-/// In real time nothing repeats anyway, and the host is not examined.
 fn has_random_addresses(plan: &Plan) -> bool {
-    !plan.run.real_time
-        && (plan.has_programs() || plan.run.apache_kafka.is_some())
+    (plan.has_programs() || plan.run.apache_kafka.is_some())
         && matches!(retrial_kernel::check_host(), Ok(Repeatability::RandomAddresses))
 }
 
