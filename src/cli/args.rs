@@ -69,18 +69,9 @@ pub(super) enum Subcommands {
     /// Reduce a failing trial to a smaller scenario with the same anomaly and cause
     #[command(after_help = sections("shrink"))]
     Shrink(Shrink),
-    /// Find the point of no return of a failing trial, by forking it at several times
-    ///
-    /// The trial is replayed up to several points in time and continued from each with different random choices. The
-    /// point of no return is where most of these forks fail.
-    #[command(after_help = sections("forks"))]
-    Forks(Forks),
     /// Rerun the trials of a trace file, and check that they repeat exactly
     #[command(after_help = sections("replay"))]
     Replay(Replay),
-    /// Show where two runs of a scenario diverge, given another seed, variant or setting
-    #[command(after_help = sections("diff"))]
-    Diff(Diff),
     /// Run scenarios or campaigns on Apache Kafka too, and list the differences
     #[command(after_help = sections("compare"))]
     Compare(Compare),
@@ -361,10 +352,6 @@ pub(super) struct Run {
     /// Number of trials to run in parallel [default: one per core]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]
     pub jobs: Option<NonZeroUsize>,
-
-    /// Ask the lesson's question before showing the run
-    #[arg(long, conflicts_with_all = ["json", "seeds"])]
-    pub ask: bool,
 }
 
 #[derive(clap::Args, Debug)]
@@ -437,9 +424,8 @@ pub(super) struct Hunt {
     pub json: bool,
 }
 
-/// The arguments that select a failing trial.
 #[derive(clap::Args, Debug)]
-pub(super) struct Failing {
+pub(super) struct Shrink {
     /// A scenario file
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
@@ -471,26 +457,10 @@ pub(super) struct Failing {
     /// Print a line of JSON instead of text
     #[arg(long)]
     pub json: bool,
-}
-
-#[derive(clap::Args, Debug)]
-pub(super) struct Shrink {
-    #[command(flatten)]
-    pub failing: Failing,
 
     /// The file to write [default: retrial-out/shrink/NAME.scenario.toml]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-}
-
-#[derive(clap::Args, Debug)]
-pub(super) struct Forks {
-    #[command(flatten)]
-    pub failing: Failing,
-
-    /// Number of forks to run from each point in time
-    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=10_000))]
-    pub count: u64,
 }
 
 #[derive(clap::Args, Debug)]
@@ -514,25 +484,6 @@ pub(super) struct Replay {
     /// Allow a trace that uses the Apache Kafka in this directory
     #[arg(long, value_name = "DIR")]
     pub kafka: Option<String>,
-}
-
-#[derive(clap::Args, Debug)]
-pub(super) struct Diff {
-    /// A scenario file. The first run uses it unchanged
-    #[arg(value_name = "FILE")]
-    pub file: PathBuf,
-
-    /// The seed of the second run
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = seed)]
-    pub seed: Option<u64>,
-
-    /// The variant of the second run
-    #[arg(long, value_name = "ID")]
-    pub variant: Option<String>,
-
-    /// Override a value for the second run, as in producers.shop.config.acks=all
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub overrides: Vec<String>,
 }
 
 #[derive(clap::Args, Debug)]
@@ -575,10 +526,6 @@ pub(super) struct Play {
     /// The port to listen on, at 127.0.0.1 [default: a free port]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub port: u16,
-
-    /// Play a game in the terminal
-    #[arg(long, conflicts_with = "port")]
-    pub terminal: bool,
 }
 
 #[derive(clap::Args, Debug)]

@@ -30,8 +30,7 @@ impl Consent {
             Subcommands::Replay(replay) => replay.kafka.clone(),
             Subcommands::Check(check) => check.kafka.clone(),
             Subcommands::Hunt(hunt) => hunt.kafka.clone(),
-            Subcommands::Shrink(shrink) => shrink.failing.kafka.clone(),
-            Subcommands::Forks(forks) => forks.failing.kafka.clone(),
+            Subcommands::Shrink(shrink) => shrink.kafka.clone(),
             Subcommands::Compare(compare) => Some(compare.kafka.clone()),
             _ => None,
         };

@@ -10,8 +10,8 @@ use super::consent::Consent;
 use super::streams::{Destination, Streams};
 use super::variables::Given;
 use super::{
-    book, check, compare, diff, exit::Exit, explain, hunt, lint, list, logging, manual, play,
-    replay, run, separator, serve, shrink,
+    book, check, compare, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay,
+    run, separator, serve, shrink,
 };
 
 /// Runs the program with the process's arguments and standard streams. `version` is the text of `--version`.
@@ -19,12 +19,11 @@ pub fn main(version: &'static str) -> Exit {
     logging::start();
     let mut out = anstream::stdout();
     let mut err = anstream::stderr();
-    let mut input = io::BufReader::new(io::stdin());
-    let streams = Streams::new(&mut out, &mut err, &mut input, Destination::Process);
+    let streams = Streams::new(&mut out, &mut err, Destination::Process);
     dispatch(std::env::args_os(), version, streams)
 }
 
-/// Runs the program in-process for a test: 100 columns, no signal handlers, empty input. `args` starts with the program
+/// Runs the program in-process for a test: 100 columns, no signal handlers. `args` starts with the program
 /// name. The output contains colour escapes.
 #[cfg(test)]
 pub(super) fn main_from<A: Into<OsString> + Clone>(
@@ -32,12 +31,7 @@ pub(super) fn main_from<A: Into<OsString> + Clone>(
     out: &mut (dyn io::Write + Send),
     err: &mut (dyn io::Write + Send),
 ) -> Exit {
-    let mut input = io::empty();
-    dispatch(
-        args,
-        env!("CARGO_PKG_VERSION"),
-        Streams::new(out, err, &mut input, Destination::Buffers),
-    )
+    dispatch(args, env!("CARGO_PKG_VERSION"), Streams::new(out, err, Destination::Buffers))
 }
 
 fn dispatch<A: Into<OsString> + Clone>(
@@ -77,9 +71,7 @@ fn dispatch<A: Into<OsString> + Clone>(
         Subcommands::Run(run) => run::run(run, &mut streams),
         Subcommands::Hunt(hunt) => hunt::hunt(hunt, &mut streams),
         Subcommands::Shrink(shrink) => shrink::shrink(shrink, &mut streams),
-        Subcommands::Forks(forks) => shrink::forks(forks, &mut streams),
         Subcommands::Replay(replay) => replay::replay(replay, &mut streams),
-        Subcommands::Diff(diff) => diff::diff(diff, &mut streams),
         Subcommands::Compare(compare) => compare::compare(compare, &mut streams),
         Subcommands::Book(book) => book::book(book, &mut streams),
         Subcommands::Play(play) => play::play(play, &mut streams),

@@ -137,19 +137,11 @@ fn examples(command: &str) -> &'static [Example] {
             ("Reduce a scenario to what its violation needs",
              "retrial shrink 14-auto-commit --out small.scenario.toml"),
         ],
-        "forks" => &[
-            ("Run two forks from each point in time",
-             "retrial forks 14-auto-commit --count 2"),
-        ],
         "replay" => &[
             ("Record a trace",
              "retrial run 14-auto-commit --variant base --trace run.trace"),
             ("Replay it, and show the cluster after four seconds of virtual time",
              "retrial replay run.trace --until 4s"),
-        ],
-        "diff" => &[
-            ("Compare the scenario's own seed with seed 2",
-             "retrial diff 14-auto-commit --seed 2"),
         ],
         "compare" => &[
             ("Check a lesson against Apache Kafka 4.4.0 (needs Java and Maven)",

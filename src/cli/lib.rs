@@ -10,11 +10,11 @@
 //! | `separator` | the hint for a program without `--` |
 //! | `exit` | exit codes |
 //! | `check` | `check`: the search for faults that a program does not survive |
-//! | `run`, `sweep`, `junit`, `ask` | `run`: one scenario in full, or many trials in parallel; `--junit`; `--ask` |
+//! | `run`, `sweep`, `junit` | `run`: one scenario in full, or many trials in parallel; `--junit` |
 //! | `hunt`, `journal` | `hunt`, and the checkpoint from which it resumes |
-//! | `shrink` | `shrink` and `forks` |
-//! | `replay`, `diff`, `compare` | commands that compare two runs |
-//! | `play`, `game`, `book`, `page` | HTML pages and games |
+//! | `shrink` | `shrink`: reduces a failing trial |
+//! | `replay`, `compare` | commands that compare two runs |
+//! | `play`, `book`, `page` | HTML pages and games |
 //! | `list`, `lint`, `explain`, `manual` | commands that run no trial, including `schema`, `completions` and `man` |
 //! | `consent`, `variables`, `secrets` | what the command line allows and gives a scenario; masking of what looks secret |
 //! | `lessons` | the lessons that come with the binary |
@@ -25,17 +25,14 @@
 
 mod address;
 mod args;
-mod ask;
 mod book;
 mod check;
 mod compare;
 mod consent;
 mod contract;
-mod diff;
 mod dispatch;
 mod exit;
 mod explain;
-mod game;
 mod help;
 mod hunt;
 mod interrupt;

@@ -4,19 +4,23 @@
 //! `run --html`, or the errors in the file.
 
 use std::io::{Cursor, Read};
-use std::{ops::RangeInclusive, path::Path};
+use std::{ops::RangeInclusive, path::Path, sync::Arc};
 
 use anyhow::{Context, anyhow};
-use retrial_report::Origin;
+use retrial_checker::Trial;
+use retrial_env::Lock;
+use retrial_report::{Origin, Tally, as_expected};
 use retrial_scenario::{Game, Problems, Scenario, settings_of};
+use retrial_trial::{Job, sweep};
 use retrial_viewer::{editor, game_page};
 use serde_json::{Value, json};
 use tiny_http::{Header, Method, Request, Response, Server};
 
 use super::consent::Consent;
-use super::game::{self, failures};
 use super::page::{page, run_all};
-use super::{args::Play, exit::Exit, lessons, scenarios, secrets, streams::Streams};
+use super::{
+    args::Play, exit::Exit, lessons, scenarios, secrets, streams::Streams, sweep::threads,
+};
 
 /// Protects against cross-site request forgery: another origin cannot send a custom header without a CORS preflight,
 /// which this server never grants.
@@ -28,9 +32,6 @@ const MAX_BYTES: usize = 4 * Scenario::MAX_BYTES;
 type HttpResponse = Response<Cursor<Vec<u8>>>;
 
 pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
-    if args.terminal {
-        return game::play(&args.file, streams);
-    }
     let saved = lessons::find(&args.file)
         .map_or(args.file.clone(), |it| format!("{}{}", it.name, scenarios::SUFFIX).into());
     let file = EditedFile { given: &args.file, saved: &saved };
@@ -249,4 +250,27 @@ fn html(text: &str) -> HttpResponse {
 
 fn data(status: u16, value: &Value) -> HttpResponse {
     respond(status, "application/json", &value.to_string())
+}
+
+/// Returns why the trial failed, one reason per line.
+fn reason(trial: &Trial) -> String {
+    let mut tally = Tally::new(Arc::clone(&trial.plan), None);
+    tally.add(trial);
+    tally.first_failure.map_or(String::new(), |failure| failure.lines.join("\n"))
+}
+
+/// Runs these seeds in parallel. Returns the failing ones in ascending order, each with its reasons.
+fn failures(scenario: &Scenario, seeds: RangeInclusive<u64>) -> Vec<(u64, String)> {
+    let jobs: Vec<Job> =
+        seeds.map(|seed| Job { plan: Arc::clone(&scenario.plan), variant: None, seed }).collect();
+    let failed = Lock::new(Vec::new());
+    sweep(&jobs, threads(None), Job::run, |_, trial| {
+        if !as_expected(trial) {
+            let failure = (trial.seed, reason(trial));
+            failed.lock().push(failure);
+        }
+    });
+    let mut failed = failed.into_inner();
+    failed.sort();
+    failed
 }

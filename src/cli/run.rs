@@ -20,7 +20,7 @@ use super::junit::{CaseResult, FirstFailure, Junit};
 use super::page::{RecordedRun, page, run_one, run_traced};
 use super::scenarios::{self, Loaded, description};
 use super::sweep::{self, Case, Format};
-use super::{ask, exit::Exit, lessons, outputs, streams::Streams};
+use super::{exit::Exit, lessons, outputs, streams::Streams};
 
 pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
     let reports = [("--junit", &args.junit), ("--trace", &args.trace), ("--html", &args.html)];
@@ -106,12 +106,6 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
     if args.stacks && !is_full_report(args) {
         bail!("--stacks needs exactly one scenario file");
     }
-    if args.ask && !is_full_report(args) {
-        bail!("--ask needs exactly one scenario file and one seed");
-    }
-    if args.ask && cases[0].variant.is_some() {
-        bail!("--ask applies to the base scenario: omit --variant");
-    }
     if let Some(file) = &args.trace {
         outputs::clear(file, outputs::Kind::Trace).context("failed to write the trace")?;
     }
@@ -194,10 +188,6 @@ fn report_in_full(
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
     let layout = streams.layout();
-    let answer = match (&loaded.scenario.predict, args.ask) {
-        (Some(predict), true) => ask::ask(predict, streams)?,
-        _ => None,
-    };
     let names = cases.iter().filter_map(|case| case.variant.as_ref()).map(String::len);
     let width = names.max().unwrap_or(0);
     let began = Instant::now();
@@ -230,9 +220,6 @@ fn report_in_full(
         let about = description(&loaded.scenario, variant);
         if ran.is_empty() {
             streams.print(&trial_page(&report, cases.len() - 1, about, &layout))?;
-            if let (Some(predict), Some(answer)) = (&loaded.scenario.predict, answer) {
-                streams.print(&ask::compare(predict, answer))?;
-            }
             if cases.len() > 1 {
                 streams.print("\n")?;
             }

@@ -1,29 +1,21 @@
-//! `retrial shrink` and `retrial forks`: two ways to narrow down the anomaly of one trial.
+//! `retrial shrink`: reduces a trial to what its anomaly needs.
 
-use std::{path::Path, time::Duration};
+use std::path::Path;
 
 use anyhow::bail;
 use retrial_checker::Trial;
-use retrial_hunt::{Anomaly, Curve, Find, Shrunk, finds};
-use retrial_report::{Notices, sentence};
+use retrial_hunt::{Anomaly, Find, Shrunk, finds};
+use retrial_report::Notices;
 use retrial_trial::Job;
 
 use super::results::{Programs, Results};
 use super::{
-    args::{Failing, Forks, Shrink},
-    exit::Exit,
-    outputs,
-    progress::LiveLine,
-    scenarios,
-    streams::Streams,
+    args::Shrink, exit::Exit, outputs, progress::LiveLine, scenarios, streams::Streams,
     sweep::threads,
 };
 
-/// The width of a full bar in the chart, in columns.
-const BAR: u64 = 20;
-
 /// Runs the trial that the command line names, and returns its first anomaly.
-fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial, Find)> {
+fn failing(args: &Shrink, streams: &mut Streams) -> anyhow::Result<(Job, Trial, Find)> {
     let plan = scenarios::load_plan(&args.file, &args.overrides, args.variant.as_deref(), streams)?;
     if !plan.is_repeatable() {
         bail!("this command needs a deterministic trial, so no service can be `real`");
@@ -48,12 +40,12 @@ fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial,
 }
 
 pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exit> {
-    let Failing { file, jobs, json, .. } = &args.failing;
+    let Shrink { file, jobs, json, .. } = args;
     if let Some(out) = &args.out {
         outputs::check_is_no_input("--out", out, std::slice::from_ref(file))?;
         outputs::check_is_replaceable(out, Some(outputs::Kind::Toml("shrink")))?;
     }
-    let (job, trial, find) = failing(&args.failing, streams)?;
+    let (job, trial, find) = failing(args, streams)?;
     let out = &match &args.out {
         Some(out) => out.clone(),
         None => Results::named("shrink")?.new_path(&scenarios::name(file), "scenario.toml"),
@@ -120,68 +112,4 @@ pub(super) fn sizes(trial: &Trial) -> String {
         plan.cluster.brokers,
         trial.history.events.len()
     )
-}
-
-pub(super) fn forks(args: &Forks, streams: &mut Streams) -> anyhow::Result<Exit> {
-    let (job, trial, find) = failing(&args.failing, streams)?;
-    let mut line = LiveLine::new(streams);
-    let curve = retrial_hunt::bisect_forks(
-        &job,
-        &find,
-        args.count,
-        threads(args.failing.jobs),
-        |at, failed| {
-            line.show(streams.err, || {
-                format!("from {:.3}s: {failed} of {} forks", at.as_secs_f64(), args.count)
-            });
-        },
-    );
-    line.finish();
-    let text = if args.failing.json {
-        let point = curve.points.get(curve.no_return()).map(|(at, _)| at);
-        format!(
-            "{}\n",
-            serde_json::json!({ "find": find, "curve": curve, "point_of_no_return": point })
-        )
-    } else {
-        streams.layout().finish(format!("{find}\n\n{}", chart(&curve, &trial)))
-    };
-    streams.print(&text)?;
-    Ok(Exit::AsExpected)
-}
-
-fn chart(curve: &Curve, trial: &Trial) -> String {
-    let mut text = format!("     from  forks with this anomaly, of {}\n", curve.forks);
-    let no_return = curve.no_return();
-    for (position, (at, failed)) in curve.points.iter().enumerate() {
-        let bar = "■".repeat((failed * BAR).div_ceil(curve.forks) as usize);
-        let mark = if position == no_return { "  ← no return" } else { "" };
-        text.push_str(&format!("{:8.3}s  {failed:3} {bar}{mark}\n", at.as_secs_f64()));
-    }
-    text.push_str(&match curve.points.get(no_return) {
-        None => "\nMost forks avoid the anomaly, even from the last point.\n".to_owned(),
-        Some(_) if no_return == 0 => {
-            "\nThe plan itself leads to the anomaly: timing hardly matters.\n".to_owned()
-        }
-        Some((at, _)) => {
-            let at = at.as_secs_f64();
-            format!(
-                "\nThe point of no return is at {at:.3}s.\n{}",
-                events_before(trial, curve.points[no_return].0)
-            )
-        }
-    });
-    text
-}
-
-/// Lists the last three events up to this time.
-fn events_before(trial: &Trial, at: Duration) -> String {
-    let events = &trial.history.events;
-    let next = events.partition_point(|event| u128::from(event.at) <= at.as_nanos());
-    let mut text = "The last events before it:\n".to_owned();
-    for event in &events[next.saturating_sub(3)..next] {
-        let at = event.at as f64 / 1e9;
-        text.push_str(&format!("{at:8.3}s  {} {}\n", event.node, sentence(&event.kind)));
-    }
-    text
 }

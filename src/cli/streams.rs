@@ -1,6 +1,6 @@
 //! The standard streams of a command, which tests replace with buffers.
 
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::io::{self, IsTerminal, Write};
 
 use retrial_report::{Charset, Layout};
 
@@ -20,7 +20,6 @@ pub(super) struct Streams<'a> {
     pub out: &'a mut (dyn Write + Send),
     /// Progress and errors.
     pub err: &'a mut (dyn Write + Send),
-    pub input: &'a mut (dyn BufRead + Send),
     pub destination: Destination,
     width: usize,
     pub charset: Charset,
@@ -32,7 +31,6 @@ impl<'a> Streams<'a> {
     pub(crate) fn new(
         out: &'a mut (dyn Write + Send),
         err: &'a mut (dyn Write + Send),
-        input: &'a mut (dyn BufRead + Send),
         destination: Destination,
     ) -> Self {
         let width = match destination {
@@ -42,7 +40,6 @@ impl<'a> Streams<'a> {
         Streams {
             out,
             err,
-            input,
             destination,
             width,
             charset: Charset::Unicode,

@@ -52,9 +52,7 @@ impl Given {
             }
             Subcommands::Run(run) => &mut run.overrides,
             Subcommands::Hunt(hunt) => &mut hunt.overrides,
-            Subcommands::Shrink(shrink) => &mut shrink.failing.overrides,
-            Subcommands::Forks(forks) => &mut forks.failing.overrides,
-            Subcommands::Diff(diff) => &mut diff.overrides,
+            Subcommands::Shrink(shrink) => &mut shrink.overrides,
             _ => return Ok(given),
         };
         for set in overrides {

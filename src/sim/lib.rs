@@ -12,7 +12,6 @@
 //! | `disk` | a page cache over durable storage, with torn writes and I/O errors ([`DiskControl`]) |
 //! | `clock`, `timers` | virtual time, and wall clocks with skew |
 //! | `probability` | portable probabilities and latency distributions |
-//! | `fork` | [`Fork`]: diverging from a seed's run at a chosen time |
 //! | `trace` | the [`Digest`] that shows whether two runs were identical |
 //! | `crash` | turning a panic into a [`Crash`] |
 //! | `harness` | [`run_client`], a helper for client-server tests |
@@ -23,7 +22,6 @@
 mod clock;
 mod crash;
 mod disk;
-mod fork;
 mod harness;
 mod machine;
 mod network;
@@ -39,7 +37,6 @@ mod world;
 pub(crate) use clock::EPOCH_MS;
 pub use crash::Crash;
 pub use disk::{DiskControl, DiskFault, Effect, Entry, Inode, Operation, Repeat, Volume};
-pub use fork::Fork;
 pub use harness::run_client;
 pub use machine::MachineOptions;
 #[cfg(test)]

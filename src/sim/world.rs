@@ -12,7 +12,7 @@ use super::disk::{DiskControl, SimDisk, Storage};
 use super::machine::{Machine, MachineOptions, MachineState, Process, Termination};
 use super::network::{Fabric, LinkControl, LinkOptions, Message, SimNetwork};
 use super::trace::{Event, Trace, fingerprint};
-use super::{fork::Fork, tasks::SimTasks, timers::Timers};
+use super::{tasks::SimTasks, timers::Timers};
 
 /// The options that all machines of a world share.
 #[derive(Clone, Debug, Default)]
@@ -22,8 +22,6 @@ pub struct WorldOptions {
     pub link: LinkOptions,
     /// Whether to record all network writes; see [`World::take_messages`].
     pub keeps_messages: bool,
-    /// Makes the run diverge from the seed's ordinary run at a given time.
-    pub fork: Option<Fork>,
     /// The wall time at the start; 2026-01-01T00:00:00Z by default.
     pub start_time: Option<WallTime>,
 }
@@ -106,9 +104,8 @@ impl World {
         let trace = Trace::new(timers.clone());
         let rng = Rng::new(seed);
         let network = rng.child("network");
-        let WorldOptions { link, keeps_messages, fork, start_time } = options;
-        let fabric =
-            Fabric::new(timers.clone(), trace.clone(), network, link, keeps_messages, fork);
+        let WorldOptions { link, keeps_messages, start_time } = options;
+        let fabric = Fabric::new(timers.clone(), trace.clone(), network, link, keeps_messages);
         let fabric = Arc::new(fabric);
         let driver = handle.create_node().name("driver").build();
         let shared = Shared {

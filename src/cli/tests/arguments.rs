@@ -51,7 +51,6 @@ fn conflicting_flags_are_rejected() {
         "retrial",
         "retrial run a --seed 1 --seeds 1..=2",
         "retrial run a --seeds 1..=2 --trace t",
-        "retrial run a --json --ask",
         "retrial run a --jobs 0",
         "retrial walk a",
     ] {

@@ -236,19 +236,6 @@ program = ["sh", "-c", "echo to' 'stdout; echo to' 'stderr >&2"]
 }
 
 #[test]
-fn two_runs_are_aligned_from_where_they_diverge() {
-    let lesson = scenario(LESSON);
-    let (exit, out, err) = retrial(&["diff", &lesson, "--variant", "commit-after"]);
-    assert_eq!((exit, err.as_str()), (Exit::AsExpected, ""));
-    assert_snapshot!(out);
-    let (_, out, _) = retrial(&["diff", &lesson, "--seed", "1"]);
-    assert_eq!(out, "The same events in the same order.\n");
-    let (exit, _, err) = retrial(&["diff", &lesson]);
-    assert_eq!(exit, Exit::BadInput);
-    assert!(err.contains("needs a change"), "{err}");
-}
-
-#[test]
 fn every_bad_file_of_a_directory_is_reported_and_nothing_runs() {
     let dir = tempfile::tempdir().unwrap();
     let text = text_of(scenario(LESSON).as_ref());
@@ -292,110 +279,6 @@ fn ascii_output_is_ascii() {
     let (_dir, file) = small();
     let out = output_of(&["run", &file, "--ascii"]);
     assert!(out.is_ascii(), "{out}");
-}
-
-mod playing {
-    //! Tests of a game in the terminal.
-
-    use std::io::Cursor;
-
-    use super::assert_has;
-    use crate::streams::{Destination, Streams};
-    use crate::{Exit, game, scenarios};
-
-    const GAME: &str = "
-scenario = 1
-title = \"Send ten\"
-[game]
-changes = 1
-[run]
-seeds = \"1..=3\"
-[cluster]
-brokers = 1
-[topics.orders]
-[producers.shop]
-topic = \"orders\"
-records = 10
-app.exit = \"abandon\"
-[[expect]]
-fact = \"log-end\"
-of = \"orders-0\"
-is = 10
-";
-
-    fn play(typed: &'static str) -> (Exit, String) {
-        let dir = tempfile::tempdir().unwrap();
-        let file = dir.path().join("game.scenario.toml");
-        scenarios::write(&file, GAME).unwrap();
-        let (mut out, mut err, mut input) = (Vec::new(), Vec::new(), Cursor::new(typed));
-        let mut streams = Streams::new(&mut out, &mut err, &mut input, Destination::Buffers);
-        let exit = game::play(&file, &mut streams).unwrap();
-        (exit, String::from_utf8([out, err].concat()).unwrap())
-    }
-
-    #[test]
-    fn a_game_is_lost_until_the_right_setting_is_changed() {
-        let (exit, out) = play("seeds\nproducers.shop.app.exit=close\nseeds\n");
-        assert_eq!(exit, Exit::AsExpected, "{out}");
-        assert_has(&out, &["Seed 1 fails:", "1 of 1 changes> seeds up to 3 hold"]);
-    }
-
-    #[test]
-    fn a_game_rejects_changes_against_its_rules() {
-        let (exit, out) = play(
-            "producers.shop.records=9\nproducers.shop.app.exit=close\nproducers.shop.config.acks=1\n\
-             undo producers.shop.app.exit\nproducers.shop.config.acks=maybe\nhm\nquit\n",
-        );
-        assert_eq!(exit, Exit::NotAsExpected, "{out}");
-        let parts = ["`producers.shop.records` is not a setting", "one change too many", "`maybe`"];
-        assert_has(&out, &parts);
-        assert!(out.contains("\n0 of 1 changes> "), "{out}");
-    }
-}
-
-mod asking {
-    //! Tests of the prediction before the run.
-
-    use std::io::Cursor;
-
-    use retrial_scenario::Prediction;
-
-    use crate::ask::{ask, compare};
-    use crate::streams::{Destination, Streams};
-
-    fn predict() -> Prediction {
-        Prediction {
-            ask: "Where does it start?".to_owned(),
-            options: vec!["offset 0".to_owned(), "offset 5".to_owned()],
-            answer: 2,
-        }
-    }
-
-    fn answer(typed: &'static str) -> (Option<usize>, String) {
-        let (mut out, mut err, mut input) = (Vec::new(), Vec::new(), Cursor::new(typed));
-        let mut streams = Streams::new(&mut out, &mut err, &mut input, Destination::Buffers);
-        let answer = ask(&predict(), &mut streams).unwrap();
-        (answer, String::from_utf8(out).unwrap())
-    }
-
-    #[test]
-    fn the_question_is_repeated_until_an_option_is_chosen() {
-        let (answer, shown) = answer("x\n3\n2\n");
-        assert_eq!(answer, Some(2));
-        assert_eq!(shown.matches("a number from 1 to 2").count(), 2);
-        assert!(shown.contains("2) offset 5"), "{shown}");
-    }
-
-    #[test]
-    fn the_end_of_input_gives_no_answer() {
-        assert_eq!(answer("").0, None);
-    }
-
-    #[test]
-    fn the_answer_is_compared_with_the_outcome() {
-        assert!(compare(&predict(), 1).contains("You said offset 0. The answer is offset 5."));
-        assert!(compare(&predict(), 2).contains("You said offset 5, which is correct."));
-    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `hunt`, `shrink` and `forks`, from their command lines to their files.
+//! `hunt` and `shrink`, from their command lines to their files.
 
 use super::super::{Exit, scenarios};
 use super::commands::{assert_has, output_of, retrial};
@@ -12,7 +12,6 @@ fn a_hunt_ends_at_its_first_finding_with_a_file_that_shows_it() {
     assert_has(&out, &["findings 1", "acked-records-survive violated", "build: retrial 0."]);
     let file = out.lines().last().unwrap().trim().strip_prefix("retrial run ").unwrap();
     assert_eq!(retrial(&["run", file]).0, Exit::NotAsExpected);
-    assert_has(&output_of(&["forks", file, "--count", "2"]), &["forks with this anomaly, of 2"]);
     let small = format!("{dir}/small.scenario.toml");
     assert_has(&output_of(&["shrink", file, "--out", &small]), &["acked-records-survive", &small]);
 }

@@ -21,7 +21,6 @@ fn a_lesson_runs_by_its_name_or_number_and_by_the_printed_command() {
         let again = output_of(&line.split(' ').collect::<Vec<_>>());
         assert_eq!(again.lines().last(), first.lines().last());
     }
-    assert_has(&retrial(&["play", "30", "--terminal"]).1, &["0 of 5 changes"]);
     let (_, _, err) = retrial(&["run", "scenarios/lessons/05-segments.scenario.toml"]);
     assert_has(&err, &["is named 05-segments"]);
 }

@@ -5,7 +5,7 @@ use super::commands::{assert_has, output_of, text_of};
 #[test]
 fn every_shell_completes_commands_and_flags() {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
-        assert_has(&output_of(&["completions", shell]), &["forks", "junit", "keep-going"]);
+        assert_has(&output_of(&["completions", shell]), &["shrink", "junit", "keep-going"]);
     }
 }
 

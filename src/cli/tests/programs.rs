@@ -30,7 +30,7 @@ fn only_a_flag_lets_a_scenario_leave_the_simulation() {
         ("run.apache-kafka = './kafka'", "--kafka ./kafka"),
     ] {
         let [file, _] = with_program(&dir, "", rest);
-        for command in [&["run"][..], &["hunt"], &["shrink"], &["forks"], &["diff", "--seed=2"]] {
+        for command in [&["run"][..], &["hunt"], &["shrink"]] {
             let (exit, out, err) = retrial(&[command, &[&file]].concat());
             assert_eq!((exit, out.as_str()), (Exit::BadInput, ""), "{command:?}");
             assert_has(&err, &[flag]);

@@ -12,7 +12,6 @@ use retrial_env::{Address, Lock, Rng};
 use super::connection::{Connection, Payload};
 use super::link::{Link, LinkControl, LinkOptions};
 use super::{listener::Port, messages::Messages, stream::SimStream};
-use crate::fork::Fork;
 use crate::{machine::Process, timers::Timers, trace::Trace};
 
 /// A machine's name, power and ports in the network.
@@ -109,7 +108,6 @@ pub(crate) struct Fabric {
     pub(super) kernel: Kernel,
     pub(crate) messages: Messages,
     rng: Rng,
-    fork: Option<Fork>,
     options: LinkOptions,
     state: Lock<Topology>,
 }
@@ -131,11 +129,10 @@ impl Fabric {
         rng: Rng,
         options: LinkOptions,
         keeps_messages: bool,
-        fork: Option<Fork>,
     ) -> Self {
         let kernel = Kernel::default();
         let messages = Messages::new(keeps_messages);
-        Fabric { timers, trace, kernel, messages, rng, fork, options, state: Lock::default() }
+        Fabric { timers, trace, kernel, messages, rng, options, state: Lock::default() }
     }
 
     pub(crate) fn add_host(&self, name: &str) -> Arc<Host> {
@@ -218,7 +215,7 @@ impl Fabric {
                 false => self.options.clone(),
             };
             let rng = self.rng.stream(&format!("{}-{}", from.name, to.name));
-            Arc::new(Link::new(from.clone(), to.clone(), options, rng, self.fork))
+            Arc::new(Link::new(from.clone(), to.clone(), options, rng))
         });
         link.clone()
     }

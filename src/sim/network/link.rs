@@ -8,7 +8,6 @@ use std::{num::NonZeroU64, time::Duration};
 use rand_chacha::ChaCha8Rng;
 
 use super::fabric::{Fabric, Host};
-use crate::fork::Fork;
 use crate::probability::{Latency, Probability, nanos};
 use crate::trace::Event;
 
@@ -78,8 +77,6 @@ pub(super) struct Link {
 struct Traffic {
     options: LinkOptions,
     rng: ChaCha8Rng,
-    /// Set to `None` once the fork has been applied.
-    fork: Option<Fork>,
     busy_until: u64,
 }
 
@@ -89,9 +86,8 @@ impl Link {
         to: Arc<Host>,
         options: LinkOptions,
         rng: ChaCha8Rng,
-        fork: Option<Fork>,
     ) -> Self {
-        let traffic = Lock::new(Traffic { options, rng, fork, busy_until: 0 });
+        let traffic = Lock::new(Traffic { options, rng, busy_until: 0 });
         Link {
             from,
             to,
@@ -111,9 +107,6 @@ impl Link {
     /// Samples the arrival time of a packet of `bytes` bytes that is sent at `now`.
     pub(crate) fn transmit(&self, now: u64, bytes: u64) -> Transmission {
         let traffic = &mut *self.traffic.lock();
-        if let Some(fork) = traffic.fork.take_if(|fork| now >= nanos(fork.at)) {
-            fork.apply(&mut traffic.rng);
-        }
         let mut sent = now;
         if let Some(bandwidth) = traffic.options.bandwidth {
             let nanos = u128::from(bytes) * 1_000_000_000 / u128::from(bandwidth.get());

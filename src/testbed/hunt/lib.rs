@@ -12,10 +12,8 @@
 //! | `rare` | selects the plans with rare coverage, which are varied further |
 //! | `summary` | the results, in a form that can be resumed and merged |
 //! | `shrink`, `reductions` | try smaller plans, and keep those with the same anomaly |
-//! | `forks` | finds the time after which the anomaly is almost inevitable |
 
 mod anomaly;
-mod forks;
 mod onto_events;
 mod rare;
 mod reductions;
@@ -27,7 +25,6 @@ mod summary;
 mod tests;
 
 pub use anomaly::{Anomaly, Find, finds};
-pub use forks::{Curve, bisect_forks};
 pub use search::{Hunt, Shard};
 pub use search_space::SearchSpace;
 pub use shrink::{Shrunk, shrink};

@@ -1,6 +1,6 @@
-//! Hunts, shrinks and forks whole trials.
+//! Hunts and shrinks whole trials.
 
-use std::{ops::ControlFlow, sync::Arc, time::Duration};
+use std::{ops::ControlFlow, sync::Arc};
 
 use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
@@ -8,7 +8,7 @@ use retrial_checker::{Trial, TrialEnd};
 use retrial_history::TrialEvent;
 use retrial_plan::{Cause, Guarantee, Part, Plan, Trigger};
 use retrial_scenario::Scenario;
-use retrial_trial::{Fork, Job, occurrences, run_fork, run_trial};
+use retrial_trial::{Job, occurrences, run_trial};
 
 use crate::anomaly::{TWICE_EVERY, unexpected};
 use crate::{onto_events::onto_event, *};
@@ -228,35 +228,6 @@ fn a_moved_fault_is_injected_at_its_event() {
         fired += usize::from(step.is_some());
     }
     assert!(fired >= 4, "{fired}");
-}
-
-#[test]
-fn a_fork_has_the_same_past() {
-    let plan = plan_of(NOISY);
-    let at = Duration::from_secs(5);
-    let trial = run_trial(&plan, None, 1).history.events;
-    let future = run_fork(&plan, 1, Fork { at, number: 1 }).history.events;
-    let parts = trial.iter().zip(&future).find(|(one, other)| one != other).unwrap();
-    let parts = Duration::from_nanos(parts.0.at.min(parts.1.at));
-    assert!((at..at + Duration::from_millis(500)).contains(&parts), "{parts:?}");
-}
-
-#[test]
-fn the_point_of_no_return_follows_the_last_avoidable_point() {
-    let curve = |failed: &[u64]| {
-        let points = failed.iter().zip(0..).map(|(failed, at)| (Duration::from_secs(at), *failed));
-        Curve { forks: 10, points: points.collect() }
-    };
-    assert_eq!(curve(&[1, 6, 2, 5, 10]).no_return(), 3);
-    assert_eq!(curve(&[9, 10]).no_return(), 0);
-    assert_eq!(curve(&[9, 4]).no_return(), 2);
-}
-
-#[test]
-fn all_forks_after_the_anomaly_show_it() {
-    let (job, find) = failing();
-    let curve = bisect_forks(&job, &find, 3, 2, |_, _| {});
-    assert_eq!(curve.points.last(), Some(&(find.at, 3)));
 }
 
 #[test]

@@ -16,14 +16,13 @@
 //! | `records` | what happened to each record; the input of `log_table` and `picture` |
 //! | `picture`, `moment` | the state of the cluster after each event; one such state in the terminal |
 //! | `trace`, `sentence` | trace files; a one-line description of any event |
-//! | `repeat`, `diff`, `comparison` | differences from a repetition, from another run, and from Apache Kafka |
+//! | `repeat`, `comparison` | differences from a repetition and from Apache Kafka |
 //! | `logs` | the output of real programs |
 //! | `origin` | the command that reproduces a trial |
 //! | `layout`, `text` | width, colours and wrapping; formatting of times, offsets and counts |
 
 mod advice;
 mod comparison;
-mod diff;
 mod json;
 mod layout;
 mod log_table;
@@ -48,7 +47,6 @@ mod verdicts;
 
 pub use advice::{advice, evidence};
 pub use comparison::{Disagreement, Scope, disagreements};
-pub use diff::diff_trials;
 pub use json::{finished_line, lines_schema, printed_lines, run_lines};
 pub use layout::{Charset, Layout, Tone, fit};
 pub(crate) use log_table::log_tables;

@@ -22,7 +22,7 @@
 //! | `print` | writes a plan as TOML |
 //! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
 //! | `explain`, `glossary` | the entries of `retrial explain` and of the generated reference |
-//! | `changes` | lists and compares settings for `retrial play` |
+//! | `changes` | lists settings for `retrial play` |
 
 mod changes;
 mod compose;
@@ -46,7 +46,7 @@ mod variants;
 #[cfg(test)]
 mod tests;
 
-pub use changes::{Setting, SettingsError, changed_settings, settings_of};
+pub use changes::{Setting, settings_of};
 pub use compose::ComposeFile;
 pub use explain::{explain, explanations, vocabulary};
 pub use glossary::{Explanation, nearest};

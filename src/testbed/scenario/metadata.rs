@@ -48,7 +48,7 @@ pub(crate) struct About {
     /// The common misconceptions that the scenario disproves.
     #[serde(default)]
     pub refutes: Vec<String>,
-    /// A multiple-choice question that is asked before the run with --ask.
+    /// A multiple-choice question that the HTML page asks before it shows the run.
     pub predict: Option<Prediction>,
     /// Makes the scenario a game for `retrial play`.
     pub game: Option<Game>,

@@ -21,11 +21,10 @@ pub use retrial_apache::Release;
 pub use retrial_kernel::allow_unconfined;
 pub use retrial_machines::check_host;
 pub use retrial_programs::{Handshake, Observations, Protocol};
-pub use retrial_sim::Fork;
 pub use retrial_sinks::find_migrations;
 pub use runner::{
-    Job, TRAINING_RECORDS, run_discovery, run_fork, run_inspected, run_observed, run_traced,
-    run_trial, run_trial_with_messages, setup_of, sweep, without_faults,
+    Job, TRAINING_RECORDS, run_discovery, run_inspected, run_observed, run_traced, run_trial,
+    run_trial_with_messages, setup_of, sweep, without_faults,
 };
 pub use watch::{Occurrence, occurrences};
 pub use workload::keys_and_partitions;

@@ -6,18 +6,16 @@ use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use retrial_machines::sample;
 use retrial_plan::{Action, ChaosFault, ChaosPlan, NodeRef, Plan, Span, Step, Subject, Trigger};
-use retrial_sim::Fork;
 
 /// A separate random stream, independent of the seed's other uses.
 const STREAM: u64 = 0x6368_616f;
 
 /// Returns the plan with `[chaos]` expanded into steps, so that rerunning the result generates nothing new.
-pub(super) fn expand(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Plan> {
+pub(super) fn expand(plan: &Arc<Plan>, seed: u64) -> Arc<Plan> {
     let Some(chaos) = &plan.chaos else { return Arc::clone(plan) };
     let mut expanded = Plan { chaos: None, ..(**plan).clone() };
-    expanded.steps.extend(steps(plan, chaos, seed, fork));
-    // A program's disk is simulated only if a step concerns it. That must not depend on which faults the seed picks, or
-    // a fork would change the past.
+    expanded.steps.extend(steps(plan, chaos, seed));
+    // A program's disk is simulated only if a step concerns it. That must not depend on which faults the seed picks.
     let nodes = chaos.targets(ChaosFault::PowerLoss, plan).into_iter();
     let nodes = nodes.filter(|_| {
         [ChaosFault::PowerLoss, ChaosFault::FullDisk, ChaosFault::Freeze]
@@ -36,7 +34,7 @@ pub(super) fn expand(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Pla
     Arc::new(expanded)
 }
 
-fn steps(plan: &Plan, chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
+fn steps(plan: &Plan, chaos: &ChaosPlan, seed: u64) -> Vec<Step> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     rng.set_stream(STREAM);
     let mut faults = chaos.faults.clone();
@@ -44,13 +42,7 @@ fn steps(plan: &Plan, chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> V
     let mut steps = Vec::new();
     let mut at = chaos.from.0;
     for number in 1.. {
-        let calm_since = at;
         at += sample(&chaos.every, &mut rng);
-        if let Some(fork) = fork.take_if(|fork| at > fork.at) {
-            fork.apply(&mut rng);
-            // The history before the fork is fixed, so this fault cannot start earlier.
-            at = (calm_since + sample(&chaos.every, &mut rng)).max(fork.at);
-        }
         if at > chaos.until.0 {
             break;
         }

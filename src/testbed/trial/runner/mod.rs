@@ -17,8 +17,8 @@ mod sweep;
 mod tests;
 
 pub use run::{
-    run_discovery, run_fork, run_inspected, run_observed, run_traced, run_trial,
-    run_trial_with_messages, setup_of, without_faults,
+    run_discovery, run_inspected, run_observed, run_traced, run_trial, run_trial_with_messages,
+    setup_of, without_faults,
 };
 pub use serial::TRAINING_RECORDS;
 pub use sweep::{Job, sweep};

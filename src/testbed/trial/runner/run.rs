@@ -15,7 +15,7 @@ use retrial_machines::{StartCaches, Tuning};
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
 use retrial_programs::{Inspected, Inspection, Inspector, Observations};
-use retrial_sim::{Crash, Fork, World, WorldOptions};
+use retrial_sim::{Crash, World, WorldOptions};
 use retrial_sinks::{Prepared, SetupError};
 use retrial_types::CoveragePoints;
 
@@ -107,18 +107,6 @@ pub fn run_inspected(plan: &Arc<Plan>, seed: u64, inspection: Inspection) -> (Tr
     (trial, std::mem::take(&mut *inspector.inspected.lock()))
 }
 
-/// Runs a fork of a trial. From the fork's time on, packet latencies and the faults of `[chaos]` differ.
-pub fn run_fork(plan: &Arc<Plan>, seed: u64, fork: Fork) -> Trial {
-    run_on_new_thread(
-        plan,
-        None,
-        seed,
-        WorldOptions { fork: Some(fork), ..WorldOptions::default() },
-        Mode::default(),
-    )
-    .0
-}
-
 fn run_on_new_thread(
     plan: &Arc<Plan>,
     variant: Option<&str>,
@@ -208,7 +196,7 @@ fn run_here(
     Mode { terms, schedule, is_traced, snapshot, stage, late, inspector, .. }: Mode,
     tuning: Result<Tuning, SetupError>,
 ) -> (Trial, Vec<Message>, Observations) {
-    let plan = &expand(plan, seed, options.fork);
+    let plan = &expand(plan, seed);
     let recorder = Recorder::new(setup_with(plan, &terms));
     let attributor = Attributor::watch(plan, &terms, &recorder);
     if is_traced {
