@@ -1,7 +1,7 @@
 //! Renders trials, or the result of a check, as a single, self-contained HTML file that needs no network.
 //!
 //! The page's scripts only draw. Everything that they show is computed in Rust: the same tables and timeline as in the
-//! terminal, already translated.
+//! terminal.
 //!
 //! | module | contents |
 //! |---|---|
@@ -9,7 +9,7 @@
 //! | `page` | bundles that data, the scripts and the style sheet into one file |
 //! | `check` | the page of `retrial check`: its report, and an excerpt of the trial of each finding |
 //! | `contents` | the index page of `retrial book` |
-//! | `language` | translation by pattern matching, with `chinese.toml` |
+//! | `language` | the translation of lessons and labels, with `chinese.toml` |
 //!
 //! | script in `page/` | contents |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Converts one trial to the data of an HTML page: the same tables and timeline as in the terminal, translated.
+//! Converts one trial to the data of an HTML page: the same tables and timeline as in the terminal.
 
 use retrial_checker::Trial;
 use retrial_history::{FaultKind, Loss, MachineEvent, Message, NodeName};
@@ -26,7 +26,7 @@ pub struct PageRun<'a> {
     pub messages: &'a [Message],
 }
 
-/// Returns the data of one run as JSON. `translate` translates a text.
+/// Returns the data of one run as JSON. `translate` is for the texts of the scenario, and for labels.
 pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value {
     let PageRun { report, origin, about, messages } = *shown;
     let trial = &report.trial;
@@ -36,7 +36,7 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
     let scenes: Vec<Value> = picture
         .scenes
         .iter()
-        .map(|scene| json!([scene.event, translate(&scene.caption)]))
+        .map(|scene| { let caption = if scene.is_narration { &translate(&scene.caption) } else { &scene.caption }; json!([scene.event, caption]) })
         .collect();
     let timeline = timeline_lines(trial).into_iter().map(|line| {
         json!([
@@ -44,14 +44,14 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
             line.at,
             line.until,
             lane(&lanes, &line.node),
-            translate(&line.word),
-            translate(&line.text),
+            line.word,
+            line.text,
             line.is_bad
         ])
     });
     let events = history.events.iter();
     let events =
-        events.map(|it| json!([it.at, lane(&lanes, &it.node), translate(&sentence(&it.kind))]));
+        events.map(|it| json!([it.at, lane(&lanes, &it.node), sentence(&it.kind)]));
     let messages = messages.iter().filter_map(|message| {
         let from = lane(&lanes, &message.from)?;
         let to = lane(&lanes, &message.to)?;
@@ -59,11 +59,10 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
     });
     let lines = run_lines(report, origin);
     let lines = lines.lines().map(|line| serde_json::from_str(line).expect("the lines are JSON"));
-    let mut lines: Vec<Value> = lines.collect();
-    lines.iter_mut().for_each(|line| translate_json(line, translate));
+    let lines: Vec<Value> = lines.collect();
     json!({
         "about": about.map(translate),
-        "finding": summarise(report).iter().map(|sentence| translate(sentence)).collect::<Vec<_>>(),
+        "finding": summarise(report),
         "lines": lines,
         "printed": printed(trial).map(|(event, line)| json!([event.id, line])).collect::<Vec<_>>(),
         "lanes": lanes,
@@ -75,30 +74,13 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
         "meanings": meanings(&picture, translate),
         "leftOut": picture.omitted,
         "tables": tables(&picture, translate),
-        "changes": picture.changes.iter().map(|change| self::change(change, translate)).collect::<Vec<_>>(),
+        "changes": picture.changes.iter().map(change).collect::<Vec<_>>(),
         "scenes": scenes,
         "opens": picture.opens,
     })
 }
 
-/// The keys in a run's JSON lines whose values are prose.
-const PROSE_KEYS: [&str; 7] = ["says", "what", "action", "actual", "expected", "bug", "remedy"];
 
-/// Translates the prose in a JSON value, recursively.
-fn translate_json(value: &mut Value, translate: &dyn Fn(&str) -> String) {
-    match value {
-        Value::Array(list) => list.iter_mut().for_each(|one| translate_json(one, translate)),
-        Value::Object(table) => {
-            for (key, value) in table {
-                match value {
-                    Value::String(text) if PROSE_KEYS.contains(&&**key) => *text = translate(text),
-                    value => translate_json(value, translate),
-                }
-            }
-        }
-        _ => {}
-    }
-}
 
 /// Returns the machines in lane order: controllers, brokers, then clients in the order in which they started.
 fn lanes(trial: &Trial) -> Vec<NodeName> {
@@ -153,10 +135,10 @@ fn tables(picture: &Picture, translate: &dyn Fn(&str) -> String) -> Vec<Value> {
     tables
 }
 
-fn change(change: &Change, translate: &dyn Fn(&str) -> String) -> Value {
+fn change(change: &Change) -> Value {
     let Change { event, table, row, now } = change;
     let cells: String = now.cells.iter().map(|cell| cell.map_or('~', Cell::letter)).collect();
-    json!([event, table, row, cells, translate(&now.note), now.is_up, now.committed])
+    json!([event, table, row, cells, now.note, now.is_up, now.committed])
 }
 
 /// Returns the intervals in which a machine was down or paused, or another fault was active, ordered by their ends.

@@ -98,5 +98,5 @@ pub struct Scene {
     /// A step's narration or a piece of evidence. Empty at the start, and at the end of a trial that finished.
     pub caption: String,
     /// True for a narration, which may also describe later events.
-    pub(super) is_narration: bool,
+    pub is_narration: bool,
 }
