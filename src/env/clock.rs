@@ -61,6 +61,12 @@ impl fmt::Display for Instant {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
 pub struct WallTime(pub i64);
 
+impl WallTime {
+    /// When a simulation begins by default: 2026-01-01T00:00:00Z. It is fixed, so that timestamps in traces can be
+    /// compared between seeds.
+    pub const SIMULATION_START: WallTime = WallTime(1_767_225_600_000);
+}
+
 /// A machine's clocks: `CLOCK_MONOTONIC` for timers and `CLOCK_REALTIME` for timestamps.
 pub trait Clock: Send + Sync {
     /// Returns the monotonic time, which never goes back.

@@ -8,10 +8,6 @@ use retrial_env::{BoxFuture, Clock, Instant, WallTime};
 use super::timers::Timers;
 use super::trace::{Event, Trace};
 
-/// The wall time at the start of a world: 2026-01-01T00:00:00Z, in milliseconds since the Unix epoch. It is fixed,
-/// so that timestamps in traces can be compared between seeds.
-pub(crate) const EPOCH_MS: i64 = 1_767_225_600_000;
-
 /// A machine's wall clock, which a nemesis can skew. The monotonic clock is unaffected. The skew survives kills and
 /// restarts, as with a battery-backed clock. Cheap to clone.
 #[derive(Clone)]

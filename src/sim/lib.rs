@@ -33,8 +33,6 @@ mod timers;
 mod trace;
 mod world;
 
-#[cfg(test)]
-pub(crate) use clock::EPOCH_MS;
 pub use crash::Crash;
 pub use disk::{DiskControl, DiskFault, Effect, Entry, Inode, Operation, Repeat, Volume};
 pub use harness::run_client;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use retrial_env::{Address, Env, OpenMode};
+use retrial_env::{Address, Env, OpenMode, WallTime};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
@@ -187,14 +187,14 @@ fn wall_clocks_are_skewed_and_jump_while_the_monotonic_clock_runs_on() {
     with_machines(1, &[], async |world| {
         world.add_machine("b1", MachineOptions { skew_ms: 500, ..MachineOptions::default() });
         let clock = boot(&world, "b1").await.clock;
-        assert_eq!(clock.wall_time().0, EPOCH_MS + 500);
+        assert_eq!(clock.wall_time().0, WallTime::SIMULATION_START.0 + 500);
         world.wall_clock("b1").jump(-1500);
-        assert_eq!(clock.wall_time().0, EPOCH_MS - 1000);
+        assert_eq!(clock.wall_time().0, WallTime::SIMULATION_START.0 - 1000);
         world.sleep(Duration::from_secs(2)).await;
-        assert_eq!(clock.wall_time().0, EPOCH_MS + 1000);
+        assert_eq!(clock.wall_time().0, WallTime::SIMULATION_START.0 + 1000);
         assert_eq!(clock.now().as_nanos() / 1_000_000_000, 2);
         world.wall_clock("b1").set_skew(0);
-        assert_eq!(clock.wall_time().0, EPOCH_MS + 2000);
+        assert_eq!(clock.wall_time().0, WallTime::SIMULATION_START.0 + 2000);
     });
 }
 

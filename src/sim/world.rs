@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, task::Poll, time::Duration};
 use madsim::runtime::{Handle, NodeHandle, Runtime};
 use retrial_env::{BoxFuture, Env, Instant, Lock, Rng, WallTime};
 
-use super::clock::{EPOCH_MS, SimClock, WallClock};
+use super::clock::{SimClock, WallClock};
 use super::crash::{self, Crash, CrashSlot, Driver, Guarded};
 use super::disk::{DiskControl, SimDisk, Storage};
 use super::machine::{Machine, MachineOptions, MachineState, Process, Termination};
@@ -117,7 +117,7 @@ impl World {
             machines: Lock::default(),
             driver,
             crash_slot: Arc::default(),
-            start_time: start_time.unwrap_or(WallTime(EPOCH_MS)),
+            start_time: start_time.unwrap_or(WallTime::SIMULATION_START),
         };
         let world = World { shared: Arc::new(shared) };
         world.spawn(Box::pin(fabric.run_kernels()));

@@ -3,14 +3,12 @@
 use std::fmt;
 
 use jiff::Timestamp;
+use retrial_env::WallTime;
 use retrial_plan::{Format, ProducerPlan, TextTemplate};
 
 use crate::encoder::Encoder;
 use crate::placeholder::{Placeholder, Values};
 use crate::schemas::{Part, Schemas};
-
-/// The time at which records are made for validation: 2026-01-01, when simulated worlds begin.
-const VALIDATION_TIME: i64 = 1_767_225_600_000;
 
 const PLACEHOLDERS: &str = "the placeholders are {i}, {i%4}, {uuid}, {id}, {pass+1}, {now}, {millis}, either with a distance as in {now-5m}, \
                             {sample} and {sample.FIELD}";
@@ -119,7 +117,8 @@ impl Generator {
             && self.samples.is_empty()
             && self.timestamp.is_none();
         let records = if are_alike { 1 } else { self.records };
-        (0..records).try_for_each(|number| self.generate(number, VALIDATION_TIME).map(drop))
+        (0..records)
+            .try_for_each(|number| self.generate(number, WallTime::SIMULATION_START.0).map(drop))
     }
 
     /// Makes the record with this number. `now` is in milliseconds since the Unix epoch.

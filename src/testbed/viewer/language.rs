@@ -3,15 +3,14 @@
 //! Only what a person has written is translated: the texts of a lesson, and the labels of the page. Events, verdicts and
 //! evidence stay in English, as in the terminal.
 
-use std::collections::{BTreeSet, HashMap};
 use std::cell::RefCell;
+use std::collections::{BTreeSet, HashMap};
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 /// The page's own texts in Chinese.
 const CHINESE: &str = include_str!("chinese.toml");
-
 
 /// The texts of a page in another language.
 #[derive(Debug)]
@@ -24,7 +23,6 @@ pub struct Catalogue {
     texts: HashMap<String, String>,
     missing: RefCell<BTreeSet<String>>,
 }
-
 
 #[derive(Deserialize)]
 struct File {
@@ -69,28 +67,21 @@ impl Catalogue {
     pub(super) fn translate(&self, text: &str) -> String {
         let text = plain(text);
         let translated = self.texts.get(&text).cloned();
-if translated.is_none() && text.contains(char::is_alphabetic) {
+        if translated.is_none() && text.contains(char::is_alphabetic) {
             self.missing.borrow_mut().insert(text.clone());
         }
         translated.unwrap_or(text)
     }
-
-
-
 }
-
 
 /// Returns the text in one line.
 fn plain(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-
-
 #[cfg(test)]
 mod tests {
     use super::Catalogue;
-
 
     #[test]
     fn an_unknown_text_stays_and_is_noted() {

@@ -36,7 +36,11 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
     let scenes: Vec<Value> = picture
         .scenes
         .iter()
-        .map(|scene| { let caption = if scene.is_narration { &translate(&scene.caption) } else { &scene.caption }; json!([scene.event, caption]) })
+        .map(|scene| {
+            let caption =
+                if scene.is_narration { &translate(&scene.caption) } else { &scene.caption };
+            json!([scene.event, caption])
+        })
         .collect();
     let timeline = timeline_lines(trial).into_iter().map(|line| {
         json!([
@@ -50,8 +54,7 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
         ])
     });
     let events = history.events.iter();
-    let events =
-        events.map(|it| json!([it.at, lane(&lanes, &it.node), sentence(&it.kind)]));
+    let events = events.map(|it| json!([it.at, lane(&lanes, &it.node), sentence(&it.kind)]));
     let messages = messages.iter().filter_map(|message| {
         let from = lane(&lanes, &message.from)?;
         let to = lane(&lanes, &message.to)?;
@@ -79,8 +82,6 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
         "opens": picture.opens,
     })
 }
-
-
 
 /// Returns the machines in lane order: controllers, brokers, then clients in the order in which they started.
 fn lanes(trial: &Trial) -> Vec<NodeName> {

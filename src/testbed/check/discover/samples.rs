@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
+use retrial_env::WallTime;
 use retrial_plan::{ProducerPlan, ServiceCall};
 use serde_json::Value;
 
@@ -85,7 +86,7 @@ impl Sample {
         });
         let moved = |found: &Captures<'_>| match found.get(1) {
             Some(separator) => format!("2026-01-01{}00:00:00", separator.as_str()),
-            None => format!("1767225600{}", &found[2]),
+            None => format!("{}{}", WallTime::SIMULATION_START.0 / 1000, &found[2]),
         };
         Sample { value: TIME.replace_all(&self.value, moved).into_owned(), ..self.clone() }
     }

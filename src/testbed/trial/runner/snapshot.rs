@@ -30,9 +30,6 @@ const SEED: u64 = 0x5e70_9c1d_44a7_03b9;
 /// The limit in virtual time for all commands.
 const LIMIT: Span = Span::from_millis(600_000);
 
-/// When a simulation begins by default.
-const MIDNIGHT: WallTime = WallTime(1_767_225_600_000);
-
 /// The line that is printed before each command, to find the one that has failed.
 const MARKER: &str = "retrial: the next set-up command";
 
@@ -247,7 +244,7 @@ impl Snapshot {
     /// Returns the start of a trial that would otherwise begin at this time. No seeded row is then from the future, and the
     /// date is still the one for which a migration may have created a partition.
     pub fn start_time(&self, planned: Option<WallTime>) -> WallTime {
-        WallTime(planned.unwrap_or(MIDNIGHT).0 + self.millis)
+        WallTime(planned.unwrap_or(WallTime::SIMULATION_START).0 + self.millis)
     }
 
     /// Returns what a trial begins with, or why it cannot.
