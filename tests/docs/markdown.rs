@@ -6,6 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use pulldown_cmark::{CodeBlockKind, CowStr, Event, Options, Parser, Tag};
+
 const DIRECTIVES: [&str; 8] = ["file", "append", "patch", "needs", "exit", "from", "to", "skip"];
 
 /// A Markdown file.
@@ -19,7 +21,7 @@ pub(crate) struct Page {
 pub(crate) struct Block<'a> {
     /// The line of the opening fence, counted from 1.
     pub line: usize,
-    pub language: &'a str,
+    pub language: CowStr<'a>,
     pub body: &'a str,
     /// The position of the body in the page, in bytes.
     pub range: Range<usize>,
@@ -38,34 +40,45 @@ impl Page {
         Page { path: path.to_owned(), text: fs::read_to_string(crate::root().join(path)).unwrap() }
     }
 
+    fn parser(&self) -> Parser<'_> {
+        Parser::new_ext(&self.text, Options::ENABLE_TABLES)
+    }
+
     pub(crate) fn blocks(&self) -> Vec<Block<'_>> {
         let mut blocks = Vec::new();
-        let mut open: Option<Block<'_>> = None;
-        let (mut offset, mut previous) = (0, "");
-        for (index, line) in self.text.split_inclusive('\n').enumerate() {
-            let end = offset + line.len();
-            let is_indented_fence = line.starts_with(' ') && line.trim_start().starts_with("```");
-            assert!(!is_indented_fence, "{}: indented blocks are not run", self.place(index + 1));
-            if let Some(info) = line.strip_prefix("```") {
-                if let Some(mut block) = open.take() {
-                    block.range.end = offset;
-                    block.body = &self.text[block.range.clone()];
-                    blocks.push(block);
-                } else {
-                    let (line, language) = (index + 1, info.trim());
-                    let directives = directives(previous, &self.place(index));
-                    open = Some(Block { line, language, body: "", range: end..end, directives });
-                }
-            }
-            (offset, previous) = (end, line);
+        let mut events = self.parser().into_offset_iter();
+        while let Some((event, whole)) = events.next() {
+            let Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(language))) = event else {
+                continue;
+            };
+            let above = &self.text[..whole.start];
+            let line = above.matches('\n').count() + 1;
+            let place = self.place(line);
+            assert!(
+                above.is_empty() || above.ends_with('\n'),
+                "{place}: indented blocks are not run"
+            );
+            let Some((Event::Text(_), range)) = events.next() else {
+                panic!("{place}: it is empty")
+            };
+            let directives = directives(above.lines().last().unwrap_or_default(), &place);
+            blocks.push(Block {
+                line,
+                language,
+                body: &self.text[range.clone()],
+                range,
+                directives,
+            });
         }
         blocks
     }
 
     /// Returns the inline code spans outside of blocks.
-    pub(crate) fn spans(&self) -> impl Iterator<Item = &str> {
-        let prose = self.text.split("```").step_by(2);
-        prose.flat_map(|prose| prose.split('`').skip(1).step_by(2))
+    pub(crate) fn spans(&self) -> impl Iterator<Item = CowStr<'_>> {
+        self.parser().filter_map(|event| match event {
+            Event::Code(span) => Some(span),
+            _ => None,
+        })
     }
 
     pub(crate) fn place(&self, line: usize) -> String {

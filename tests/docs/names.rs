@@ -23,7 +23,8 @@ fn assert_no_span(problem: &str, is_wrong: impl Fn(&Page, &str) -> bool) {
     // The changelog names what no longer exists.
     for page in pages().iter().filter(|page| !page.path.ends_with("CHANGELOG.md")) {
         let skipped = page.blocks().into_iter().filter(|block| block.directive("skip").is_some());
-        let spans = page.spans().chain(skipped.flat_map(|block| block.body.lines()));
+        let spans =
+            page.spans().chain(skipped.flat_map(|block| block.body.lines()).map(Into::into));
         let spans = spans.filter(|span| is_wrong(page, span));
         wrong.extend(spans.map(|span| format!("{}: {span}", page.path.display())));
     }

@@ -123,7 +123,7 @@ impl Session {
     /// Does what a block tells the reader to do. Returns the current text of a block that quotes output.
     fn apply(&self, block: &Block<'_>, needs: Option<&str>) -> Result<Option<String>, String> {
         let code = block.directive("exit").map_or(0, |code| code.parse().unwrap());
-        match (block.language, block.directive("needs")) {
+        match (&*block.language, block.directive("needs")) {
             _ if block.directive("skip").is_some() => Ok(None),
             (_, Some(other)) if ![PYTHON, JAVA].contains(&other) => {
                 Err(format!("no test runs blocks that need {other}"))

@@ -32,10 +32,10 @@ struct Imports {
 fn imports(file: &Source) -> Imports {
     let mut imports = Imports::default();
     for import in file.imports() {
-        if import.visibility.is_empty() {
-            imports.private.push(import.path);
-        } else {
+        if import.is_exported {
             imports.exported.insert(import.name, import.path);
+        } else {
+            imports.private.push(import.path);
         }
     }
     imports

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use syn::{ItemUse, UseTree, Visibility};
+
 /// One Rust file.
 pub struct Source {
     /// The path from the project's root, with `/`: `src/kafka/log/mod.rs`.
@@ -12,8 +14,8 @@ pub struct Source {
 /// A name imported by a top-level `use`. The sources are formatted, so indentation distinguishes these from the imports
 /// of inline modules.
 pub struct Import {
-    /// `pub`, `pub(crate)`, or nothing.
-    pub visibility: String,
+    /// True with any kind of `pub`.
+    pub is_exported: bool,
     /// The name in this file; empty for `*`.
     pub name: String,
     /// The segments of the imported path, such as `["crate", "quorum", "Task"]`.
@@ -28,21 +30,18 @@ impl Source {
     /// Returns the top-level imports, without those of inline modules.
     pub fn imports(&self) -> Vec<Import> {
         let mut imports = Vec::new();
-        let mut lines = self.text.lines();
-        while let Some(line) = lines.next() {
-            let Some((visibility, start)) = line.split_once("use ") else { continue };
-            if !["", "pub ", "pub(crate) ", "pub(super) "].contains(&visibility) {
-                continue;
+        // Parsing whole files would take several seconds without optimisation.
+        let mut rest = self.text.as_str();
+        for line in self.text.split_inclusive('\n') {
+            if ["use ", "pub use ", "pub(crate) use ", "pub(super) use "]
+                .iter()
+                .any(|start| line.starts_with(start))
+            {
+                let item: ItemUse =
+                    syn::parse_str(&rest[..=rest.find(';').unwrap()]).expect(&self.path);
+                add_leaves(&item.tree, &[], item.vis != Visibility::Inherited, &mut imports);
             }
-            let mut tree = start.to_owned();
-            while !tree.contains(';') {
-                tree += lines.next().expect("a `use` ends");
-            }
-            let mut names = Vec::new();
-            leaves(tree.split(';').next().expect("a text has a first part"), &[], &mut names);
-            let visibility = visibility.trim_end();
-            let import = |(name, path)| Import { visibility: visibility.to_owned(), name, path };
-            imports.extend(names.into_iter().map(import));
+            rest = &rest[line.len()..];
         }
         imports
     }
@@ -77,40 +76,22 @@ impl Source {
 }
 
 /// Adds the names of a tree such as `a::{b, c::d as e}`, each with its path.
-fn leaves(tree: &str, above: &[&str], found: &mut Vec<(String, Vec<String>)>) {
-    let (names, group) = match tree.split_once('{') {
-        Some((names, group)) => (names, group.trim_end().strip_suffix('}')),
-        None => (tree, None),
-    };
-    let (names, alias) = names.split_once(" as ").unwrap_or((names, ""));
-    let names = names.split("::").map(str::trim).filter(|name| !name.is_empty());
-    let mut path: Vec<&str> = above.iter().copied().chain(names).collect();
-    if let Some(group) = group {
-        parts(group).for_each(|part| leaves(part, &path, found));
-        return;
-    }
-    let is_all = path.pop_if(|last| *last == "*").is_some();
-    path.pop_if(|last| *last == "self");
-    let name = match alias.trim() {
-        "" if is_all => "",
-        "" => path.last().copied().unwrap_or_default(),
-        alias => alias,
-    };
-    found.push((name.to_owned(), path.into_iter().map(str::to_owned).collect()));
-}
-
-/// Splits a `{..}` group at its top-level commas.
-fn parts(group: &str) -> impl Iterator<Item = &str> {
-    let mut depth = 0;
-    let is_end = move |letter| {
-        match letter {
-            '{' => depth += 1,
-            '}' => depth -= 1,
-            _ => {}
+fn add_leaves(tree: &UseTree, above: &[String], is_exported: bool, found: &mut Vec<Import>) {
+    let below = |name: &syn::Ident| [above, &[name.to_string()]].concat();
+    let (mut path, alias) = match tree {
+        UseTree::Path(path) => {
+            return add_leaves(&path.tree, &below(&path.ident), is_exported, found);
         }
-        letter == ',' && depth == 0
+        UseTree::Group(group) => {
+            return group.items.iter().for_each(|tree| add_leaves(tree, above, is_exported, found));
+        }
+        UseTree::Name(leaf) => (below(&leaf.ident), None),
+        UseTree::Rename(leaf) => (below(&leaf.ident), Some(leaf.rename.to_string())),
+        UseTree::Glob(_) => (above.to_vec(), Some(String::new())),
     };
-    group.split(is_end).filter(|part| !part.trim().is_empty())
+    path.pop_if(|last| last == "self");
+    let name = alias.or_else(|| path.last().cloned()).unwrap_or_default();
+    found.push(Import { is_exported, name, path });
 }
 
 /// Returns every Rust file of `src`, `tests` and `sims`, by path.
@@ -160,14 +141,14 @@ mod inner {
 ";
     let imports = Source::new("src/a.rs", text).imports();
     let rendered =
-        imports.iter().map(|it| format!("{} {} {}", it.visibility, it.name, it.path.join("::")));
+        imports.iter().map(|it| format!("{} {} {}", it.is_exported, it.name, it.path.join("::")));
     let rendered: Vec<_> = rendered.collect();
     let expected = [
-        " fmt std::fmt",
-        "pub(crate) a self::a",
-        "pub(crate) First self::a::One",
-        "pub(crate)  self::b",
-        "pub Two super::Two",
+        "false fmt std::fmt",
+        "true a self::a",
+        "true First self::a::One",
+        "true  self::b",
+        "true Two super::Two",
     ];
     assert_eq!(rendered, expected);
 }
