@@ -4,7 +4,7 @@
 //! advice. A library is blamed only for what the application cannot have caused.
 
 use retrial_history::{ClientEvent, Event, Field, Output, ProducerSetup, ProgramEvent, RecordId};
-use retrial_invariants::{Advice, Violation};
+use retrial_invariants::{Advice, Violation, unassigned};
 use retrial_model::{CommitCall, END, Entry, ReportedOutcome};
 use retrial_plan::{BugIn, Cause, RecordAt};
 use retrial_types::TopicPartition;
@@ -98,6 +98,9 @@ impl<'a> Seen<'_, 'a> {
             NoMember if case.history.setup.groups.get(of)?.members.len() > 1 => {
                 Some("Have a supervisor restart the members that stop, even with exit code 0.")
             }
+            NeverAssigned if unassigned(case, of, self.partition()?).is_none() => Some(
+                "Let the client watch for new partitions (WatchPartitionChanges in kafka-go) or refresh its metadata more often, or restart a member after you add some.",
+            ),
             CouldNotStart if self.events().any(|it| case.last_receipt(&it.node).is_some()) => None,
             _ => usual,
         }

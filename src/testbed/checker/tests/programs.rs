@@ -377,6 +377,17 @@ const CAUSES: &str = "
     * wait 60000 => billing/1 leaves poll-timeout
     = stopped-polling billing keeps-working
 
+    # a client does not notice a new partition
+    is-a-program
+    billing/1 boots
+    b1 admits m-1 billing/1
+    billing/1 joins 1 orders-1
+    c makes b1
+    shop acks 0
+    log 0
+    = never-assigned billing lag-drains 0@0
+    > Let the client watch
+
     # a client goes back by itself
     is-a-program
     shop acks 0

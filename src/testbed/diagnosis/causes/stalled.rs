@@ -59,7 +59,17 @@ pub(crate) fn why_stalled(
         .or_else(|| absent_static_member(case, group))
         .or_else(|| position_of_deleted_topic(case, group, partition))
         .or_else(|| idle_owner(case, group, partition))
+        .or_else(|| added_unnoticed(case, group, partition))
         .unwrap_or_else(|| Cause::Unexplained.into())
+}
+
+/// Checks whether the partition was added after a real program had joined, and no member has ever owned it.
+fn added_unnoticed(case: &Case<'_>, group: &str, partition: &TopicPartition) -> Option<Reason> {
+    let (log, created) = (case.group(group), case.partitions.last(partition).created());
+    let is_added = log.joins.first()?.event.id < created;
+    let says = format!("{partition} was added, and no member of {group} was ever assigned it");
+    (case.runs_programs(group) && is_added && !log.ownerships.contains_key(partition))
+        .then(|| Reason::new(Cause::NeverAssigned, [Evidence::new(created, says)]))
 }
 
 /// Checks whether the group is stuck at an offset that it committed before the topic was recreated.
