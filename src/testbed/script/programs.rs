@@ -1,7 +1,8 @@
 //! Lines about real programs: their effects, their retry topics, and what could not be observed.
 
 use retrial_history::{
-    Change, Content, EffectSetup, Medium, NodeName, Output, ProgramEvent, TrialEvent,
+    Change, Content, EffectSetup, FaultKind, MachineEvent, Medium, NodeName, Output, ProgramEvent,
+    TrialEvent,
 };
 
 use crate::script::Script;
@@ -101,6 +102,18 @@ impl Script {
             "fails-call" => {
                 let call = call(words[0], Change::Rejected("500".into()), Content::default());
                 self.event(node, call);
+            }
+            // `billing/1 gets-error-from shop`: its statement triggers a fault of that server.
+            "gets-error-from" => {
+                self.event(
+                    node,
+                    ProgramEvent::PeerRequested { peer: words[0].into(), what: "COMMIT".into() },
+                );
+                let fault = MachineEvent::Fault {
+                    fault: FaultKind::FailingService,
+                    what: "calls fail".into(),
+                };
+                self.caused(words[0], self.find(|kind| kind.program().is_some()), fault);
             }
             "requests" | "gets-status" | "reaches" | "loses-row" | "deletes-row" => {
                 self.event(node, of_request(verb, words));

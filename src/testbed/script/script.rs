@@ -267,7 +267,7 @@ impl Script {
         self.cause = None;
     }
 
-    pub(crate) fn caused(&self, node: &str, cause: EventId, kind: ProgramEvent) {
+    pub(crate) fn caused(&self, node: &str, cause: EventId, kind: impl Into<EventKind>) {
         self.recorder.record(self.at, &node.into(), Some(cause), kind);
     }
 

@@ -227,7 +227,7 @@ const UNKNOWN: &str = "
     = holds orders partition-order
     * shop crashes => b1 crashes
     = resent orders no-duplicate-append 0@2
-    * shop acks 0..1; shop crashes => lacks-idempotence; shop doubts orders-0@shop#0; shop acks 1
+    * shop acks 0..1; shop crashes => lacks-idempotence; shop doubts orders-0@shop#0; shop acks 1; b1 crashes
     = retry-duplicate orders no-duplicate-append 0@2
 
     # equal records may be one record if the log has them from different senders
@@ -293,6 +293,8 @@ const CAUSES: &str = "
     * billing/1 processes 0 => payments ignores billing/1; billing/1 processes 0
     = skipped-by-program billing effect-at-least-once 0@1
     * billing/1 commits 2 => rates fails-call billing/1; billing/1 commits 2
+    = skipped-after-error billing effect-at-least-once 0@1
+    * billing/1 commits 2 => shop-is-a-program; billing/1 gets-error-from shop; billing/1 commits 2
     = skipped-after-error billing effect-at-least-once 0@1
     * billing/1 processes 0 => rates fails-call billing/1; billing/1 processes 0
     = skipped-by-program billing effect-at-least-once 0@1

@@ -21,13 +21,21 @@ pub(crate) fn why_duplicated(
             Some(Evidence::new(case.sent(id)?, says))
         });
         let Some(stop) = stop_between(case, [one, other]) else {
-            // Without sequence numbers, the wire does not tell an application's second send from its library's retry.
+            // Without sequence numbers, the wire does not tell an application's second send from its library's retry. After a
+            // fault, a library may also retry a batch whose acknowledgement it has discarded.
             let setup = case.history.setup.producers.get(&one.producer);
-            let may_be_retry =
-                case.is_real(&one.producer) && setup.is_some_and(|setup| !setup.idempotent);
-            let is_acked = |record| case.ack_of(record).is_some();
-            let is_retry = may_be_retry && !(is_acked(one) && is_acked(other));
-            return Reason::new(if is_retry { Cause::RetryDuplicate } else { Cause::Resent }, sent);
+            let may_be_retry = case.is_real(&one.producer)
+                && setup.is_some_and(|setup| !setup.idempotent)
+                && case
+                    .all_faults()
+                    .iter()
+                    .any(|fault| Some(fault.began) < case.sent(one).max(case.sent(other)));
+            let cause = match (may_be_retry, case.ack_of(one).and(case.ack_of(other))) {
+                (false, _) => Cause::Resent,
+                (true, None) => Cause::RetryDuplicate,
+                (true, Some(_)) => Cause::Unexplained,
+            };
+            return Reason::new(cause, sent);
         };
         let stopped = Evidence::new(stop, format!("{} stopped", machine_of(&one.producer)));
         return Reason::new(Cause::ResentAfterRestart, sent.chain([stopped]));

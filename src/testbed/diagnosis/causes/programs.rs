@@ -5,7 +5,8 @@ use std::ops::Range;
 
 use retrial_guarantees::{CopyRepeated, DoneOutOfOrder, Place};
 use retrial_history::{
-    Change, Event, EventId, LogChange, NodeName, ProgramEvent, RecordId, TransactionOutcome,
+    Change, Event, EventId, FaultKind, LogChange, MachineEvent, NodeName, ProgramEvent, RecordId,
+    TransactionOutcome,
 };
 use retrial_invariants::{Evidence, Reason, at};
 use retrial_model::{Acked, Commit, END, Entry, ReportedOutcome, Transaction, machine_of};
@@ -169,6 +170,13 @@ pub(crate) fn why_output_differs(
     if !has_replaced && why_output_missing(case, group, entry, missed.passed).is_some() {
         return None;
     }
+    if is_intermediate(case, group, event) {
+        let Reason { cause, why } = why_dropped_by_program(case, group, place, entry, missed)?;
+        return Some(Reason::new(
+            cause,
+            why.into_iter().chain(describe_difference(case, group, event)),
+        ));
+    }
     let is_last_word = output.change == Change::Append
         || output.record.as_ref().is_some_and(|record| is_visible(case, record))
         || case.stop_after(&event.node, event.id).is_none()
@@ -176,6 +184,19 @@ pub(crate) fn why_output_differs(
             && why_dropped_by_program(case, group, place, entry, missed).is_some());
     (is_last_word && case.has_passed(group, place.0, place.1))
         .then(|| Reason::new(Cause::OutputDiffers, describe_difference(case, group, event)))
+}
+
+/// True if an entry passes through the value of this `Differed` event on its way to the right one, like a row that is pending:
+/// before any fault, a record that was then completed had the same difference.
+fn is_intermediate(case: &Case<'_>, group: &str, difference: &Event) -> bool {
+    let Some(ProgramEvent::Differed { how: own, .. }) = difference.kind.program() else {
+        return false;
+    };
+    let first_fault = case.all_faults().first().map_or(END, |fault| fault.began);
+    case.events_of_members(group, ..first_fault).any(|event| {
+        matches!(event.kind.program(), Some(ProgramEvent::Differed { of, how })
+            if how == own && case.is_processed_after(group, &of.partition, of.offset, event.id))
+    })
 }
 
 /// Returns the wrong value of a `Differed` event, with the expected one.
@@ -459,15 +480,31 @@ fn call_in<'a>(
     call.filter(|_| !failures.any(|failure| turn.contains(failure)))
 }
 
-/// Returns a call without an id, such as a lookup, that failed in a record's turn.
+/// Returns a call without an id, such as a lookup or a statement, that failed in a record's turn.
 fn failure_in<'a>(
     case: &Case<'a>,
     member: &'a NodeName,
     turn: &Range<EventId>,
 ) -> Option<Evidence> {
-    let call = call_in(case, &case.rejected_calls, member, turn)?;
-    let Change::Rejected(error) = &call.kind.output()?.change else { return None };
-    Some(Evidence::new(call.id, format!("a call of {member} failed: {error}")))
+    if let Some(call) = call_in(case, &case.rejected_calls, member, turn)
+        && let Change::Rejected(error) = &call.kind.output()?.change
+    {
+        return Some(Evidence::new(call.id, format!("a call of {member} failed: {error}")));
+    }
+    // A database records no error response, but the request that triggers this fault is the first to get one.
+    case.faults.iter().filter(|fault| turn.contains(&fault.id)).find_map(|fault| {
+        let MachineEvent::Fault { fault: FaultKind::FailingService, .. } = fault.kind.machine()?
+        else {
+            return None;
+        };
+        let request = case.history.causes(fault.id).find(|cause| cause.kind.trial().is_none())?;
+        let ProgramEvent::PeerRequested { peer, what } = request.kind.program()? else {
+            return None;
+        };
+        (request.node == *member && *peer == fault.node && case.is_real(peer)).then(|| {
+            Evidence::new(request.id, format!("{member} sent {what} to {peer}, which failed"))
+        })
+    })
 }
 
 /// Returns the failure after which the group committed past a record's copy in a retry topic.
