@@ -23,7 +23,7 @@ use retrial_checker::{Trial, Verdict, Violation};
 use retrial_harness::report::{Finding, Location};
 use retrial_history::Event;
 use retrial_kernel::{Runtime, StackDump};
-use retrial_plan::{Cause, Plan, ServerKind, StateExpectation};
+use retrial_plan::{Cause, Expectation, Plan, ServerKind, StateExpectation};
 use retrial_programs::{Inspected, Inspection};
 use retrial_trial::run_inspected;
 
@@ -59,9 +59,9 @@ pub fn locate(
     let described = finding.and_then(|finding| finding.violation.as_deref()).unwrap_or_default();
     let violation = violation_of(trial, |own| has_cause(own) && described.starts_with(&*own.what))
         .or_else(|| violation_of(trial, has_cause));
-    let violation = violation.filter(|_| plan.is_repeatable())?;
+    let (of, violation) = violation.filter(|_| plan.is_repeatable())?;
     let mut replay = Replay { plan, trial, cause: violation.cause, query, of_node: None };
-    let mut moments = moments(trial, violation).into_iter();
+    let mut moments = moments(trial, of, violation).into_iter();
     let (moment, first) =
         moments.find_map(|moment| Some((moment.role, replay.state_at(&moment)?)))?;
     // The stacks of a stall say more than the call before it, even if they single out no line.
@@ -77,10 +77,17 @@ pub fn locate(
     Some(second)
 }
 
-fn violation_of(trial: &Trial, is_wanted: impl Fn(&Violation) -> bool) -> Option<&Violation> {
+/// Returns a violation with the subject of its expectation.
+fn violation_of(
+    trial: &Trial,
+    is_wanted: impl Fn(&Violation) -> bool,
+) -> Option<(&str, &Violation)> {
     let violations = trial.expectation_results.iter().filter_map(|result| {
         let Verdict::Violated { violations } = result.verdict.as_ref()? else { return None };
-        Some((result.met, violations.iter().find(|violation| is_wanted(violation))?))
+        let Expectation::Guarantee { of, .. } = &trial.plan.expectations[result.expectation] else {
+            return None;
+        };
+        Some((result.met, (&**of, violations.iter().find(|violation| is_wanted(violation))?)))
     });
     Some(violations.min_by_key(|(is_expected, _)| *is_expected)?.1)
 }
@@ -194,7 +201,8 @@ impl Replay<'_> {
             self.of_node = Some(self.inspect(Inspection::NodeRequests));
         }
         let (trial, inspected) = self.of_node.as_ref()?;
-        let again = moments(trial, violation_of(trial, |own| own.cause == self.cause)?);
+        let (of, violation) = violation_of(trial, |own| own.cause == self.cause)?;
+        let again = moments(trial, of, violation);
         let same = again.iter().find(|other| other.is_like(moment))?;
         Some(inspected.requests.get(&same.event.id)?.to_string())
     }

@@ -7,7 +7,7 @@ use retrial_history::{
     ClientEvent, Event, EventId, Medium, PROGRAM_FAILED, ProgramEvent, TrialEvent,
 };
 use retrial_model::machine_of;
-use retrial_plan::{Cause::*, EventName, Trigger};
+use retrial_plan::{Cause::*, EventName, Reference, Subject, Trigger};
 use retrial_programs::is_request;
 use retrial_trial::Acts;
 
@@ -52,8 +52,8 @@ impl fmt::Display for Moment<'_> {
     }
 }
 
-/// Returns the moments of a violation, the most telling first.
-pub(crate) fn moments<'t>(trial: &'t Trial, violation: &Violation) -> Vec<Moment<'t>> {
+/// Returns the moments of a violation of `of`, the most telling first.
+pub(crate) fn moments<'t>(trial: &'t Trial, of: &str, violation: &Violation) -> Vec<Moment<'t>> {
     let evidence: Vec<_> =
         violation.evidence().iter().map(|link| trial.history.event(link.event)).collect();
     let call = lost_send(trial, violation, &evidence).or_else(|| faulted_call(trial, &evidence));
@@ -68,6 +68,15 @@ pub(crate) fn moments<'t>(trial: &'t Trial, violation: &Violation) -> Vec<Moment
     };
     let all = stall(trial, violation, &evidence).into_iter().chain(others.into_iter().flatten());
     let mut all = Vec::from_iter(all.filter(|moment| trial.plan.runs_program(moment.machine())));
+    // The fault may have been aimed at a call of another service, whose code is not to blame.
+    if let Some(group) = Reference::parse(of)
+        .as_kind(Subject::Group)
+        .filter(|name| trial.plan.groups.contains_key(*name))
+    {
+        all.retain(|moment| {
+            trial.plan.group_of(moment.machine()).is_some_and(|(name, _)| name == group)
+        });
+    }
     all.dedup_by_key(|moment| moment.event.id);
     all
 }
