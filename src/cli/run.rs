@@ -204,7 +204,8 @@ fn report_in_full(
             it.trial.seed == *case.seeds.end() || Exit::of_trial(&it.trial) != Exit::AsExpected
         };
         let (report, sent) = trials.find(is_shown).expect("a case has a seed");
-        if report.trial.seed > *case.seeds.start() {
+        let mut own_exit = Exit::of_trial(&report.trial);
+        if report.trial.seed > *case.seeds.start() && own_exit != Exit::AsExpected {
             streams.print(&format!(
                 "Seeds {} to {} passed.\n",
                 case.seeds.start(),
@@ -229,10 +230,15 @@ fn report_in_full(
         if args.stacks && ran.is_empty() {
             streams.print(&layout.finish(stacks(case, &report.trial, args.query.as_deref())))?;
         }
-        let mut own_exit = Exit::of_trial(&report.trial);
         if args.twice {
             own_exit = own_exit.worst(repeat(case, &report.trial, &mut tally, streams)?);
             notices.merge(tally.notices.clone());
+        }
+        if report.trial.seed > *case.seeds.start() && own_exit == Exit::AsExpected {
+            // The title of a finding that is fixed still says what went wrong.
+            let (first, last) = case.seeds.clone().into_inner();
+            let verdict = Tone::Good.paint(&format!("PASS  on seeds {first} to {last}"));
+            streams.print(&layout.finish(format!("\n{verdict}\n")))?;
         }
         exit = exit.worst(own_exit);
         if args.junit.is_some() {

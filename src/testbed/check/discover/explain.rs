@@ -48,7 +48,7 @@ impl Problem {
                 "it sends {request}, which Kafka 4 has removed (KIP-896): configure or install a client for Kafka 2.1 or newer"
             )
         } else if lacks_table(trial) {
-            "a table is missing: create it with --migrations DIRECTORY, or with --setup COMMAND"
+            "a table is missing: create it with --migrations FILE.sql or DIRECTORY, or with --setup COMMAND"
                 .into()
         } else if has(&["read-only file system"]) {
             "a program can write only to relative paths, to its home and to /tmp: configure such a path".into()
