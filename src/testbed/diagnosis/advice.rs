@@ -56,6 +56,9 @@ impl<'a> Seen<'_, 'a> {
                 "This value depends on earlier records. Keep that state where it survives a restart and a rebalance.",
             ).filter(|_| self.has_taken_over()),
             ReprocessedAfterRebalance if self.is("reordered") => Some(STOP_WORK),
+            ResponseLost if self.writes().any(|write| case.history.setup.servers.contains(&write.node)) => Some(
+                "Make the write idempotent, such as with a unique key: a commit without a response may have succeeded.",
+            ),
             NotRevoked => Some(STOP_WORK),
             Redelivered if !case.shares.contains_key(of) => None,
             ReprocessedAfterRestart | ReprocessedAfterRebalance
@@ -227,7 +230,11 @@ impl<'a> Seen<'_, 'a> {
 
     /// Returns the outputs from which the work in the evidence was inferred.
     fn outputs(&self) -> impl Iterator<Item = &'a Output> {
-        self.events().filter_map(|event| self.case.history.write_behind(event.id)?.kind.output())
+        self.writes().filter_map(|write| write.kind.output())
+    }
+
+    fn writes(&self) -> impl Iterator<Item = &'a Event> {
+        self.events().filter_map(|event| self.case.history.write_behind(event.id))
     }
 
     /// Returns the records whose sends are in the evidence.

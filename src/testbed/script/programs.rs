@@ -7,6 +7,8 @@ use retrial_history::{
 
 use crate::script::Script;
 
+const CHARGES: &str = "POST payments/charges";
+
 /// Returns the effects of `billing`. With `has-effects` they are a printed line, a record in `refunds`, and a
 /// dead-letter record as their alternative. With `is-a-program` there is only the line.
 pub(crate) fn effects(has_several: bool, is_program: bool) -> Vec<EffectSetup> {
@@ -94,27 +96,6 @@ impl Script {
                     ProgramEvent::Uncertain { about, reason: "it does not show".into() },
                 );
             }
-            // `payments ignores billing/1`: a service accepts a call without doing its work.
-            "ignores" => {
-                self.event(node, ProgramEvent::CallDeduplicated { caller: words[0].into() });
-            }
-            // `rates fails-call billing/1`: a call without an id gets an error response.
-            "fails-call" => {
-                let call = call(words[0], Change::Rejected("500".into()), Content::default());
-                self.event(node, call);
-            }
-            // `billing/1 gets-error-from shop`: its statement triggers a fault of that server.
-            "gets-error-from" => {
-                self.event(
-                    node,
-                    ProgramEvent::PeerRequested { peer: words[0].into(), what: "COMMIT".into() },
-                );
-                let fault = MachineEvent::Fault {
-                    fault: FaultKind::FailingService,
-                    what: "calls fail".into(),
-                };
-                self.caused(words[0], self.find(|kind| kind.program().is_some()), fault);
-            }
             "requests" | "gets-status" | "reaches" | "loses-row" | "deletes-row" => {
                 self.event(node, of_request(verb, words));
             }
@@ -139,6 +120,50 @@ impl Script {
                 let what = words.join(" ").into();
                 self.event("trial", TrialEvent::SetupFailed { client: node.into(), what });
             }
+            _ => return self.peer(node, verb, words),
+        }
+        true
+    }
+
+    /// Likewise for lines about a program's peers.
+    fn peer(&mut self, node: &str, verb: &str, words: &[&str]) -> bool {
+        match verb {
+            // `payments ignores billing/1`: a service accepts a call without doing its work.
+            "ignores" => {
+                self.event(node, ProgramEvent::CallDeduplicated { caller: words[0].into() });
+            }
+            // `rates fails-call billing/1`: a call without an id gets an error response.
+            "fails-call" => {
+                let call = call(words[0], Change::Rejected("500".into()), Content::default());
+                self.event(node, call);
+            }
+            // `billing/1 gets-error-from shop`: its statement triggers a fault of that server.
+            "gets-error-from" => {
+                self.event(
+                    node,
+                    ProgramEvent::PeerRequested { peer: words[0].into(), what: "COMMIT".into() },
+                );
+                let fault = MachineEvent::Fault {
+                    fault: FaultKind::FailingService,
+                    what: "calls fail".into(),
+                };
+                self.caused(words[0], self.find(|kind| kind.program().is_some()), fault);
+            }
+            "retries-call" => {
+                self.event(
+                    node,
+                    ProgramEvent::PeerRequested { peer: "payments".into(), what: CHARGES.into() },
+                );
+            }
+            // `stores-pending 0..1`: the entries of these records do not have their final value yet.
+            "stores-pending" => {
+                for of in self.all_of(words) {
+                    self.event("db", call(node, Change::Append, Content::default()));
+                    let differed =
+                        ProgramEvent::Differed { of, how: "sent is 0 instead of 1".into() };
+                    self.caused(node, self.find(|kind| kind.output().is_some()), differed);
+                }
+            }
             _ => return false,
         }
         true
@@ -147,7 +172,7 @@ impl Script {
 
 fn call(by: &str, change: Change, content: Content) -> ProgramEvent {
     let output = Output {
-        destination: "POST payments/charges".into(),
+        destination: CHARGES.into(),
         medium: Medium::Store,
         by: by.into(),
         change,

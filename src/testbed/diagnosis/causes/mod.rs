@@ -41,9 +41,9 @@ pub(crate) use lost::{Loss, or_earlier_loss, why_commit_lost, why_lost, why_vani
 pub(crate) use members::why_hung;
 pub(crate) use order::{why_duplicated, why_out_of_order};
 pub(crate) use programs::{
-    or_overtaking, stored_work, why_acked_in_vain, why_committed, why_copies_done, why_done_late,
-    why_dropped_by_program, why_not_logged, why_output_differs, why_output_missing,
-    why_row_missing, why_value_recurs,
+    or_overtaking, stored_as_pending, stored_work, why_acked_in_vain, why_committed,
+    why_copies_done, why_done_late, why_dropped_by_program, why_not_logged, why_output_differs,
+    why_output_missing, why_row_missing, why_value_recurs,
 };
 pub(crate) use repeated::{Completion, Repetition, RepetitionCause, why_repeated_work};
 pub(crate) use shares::ShareCase;

@@ -480,19 +480,16 @@ fn call_in<'a>(
     call.filter(|_| !failures.any(|failure| turn.contains(failure)))
 }
 
-/// Returns a call without an id, such as a lookup or a statement, that failed in a record's turn.
+/// Returns a call without an id, such as a lookup or a statement, that failed in a record's turn and was not retried.
 fn failure_in<'a>(
     case: &Case<'a>,
     member: &'a NodeName,
     turn: &Range<EventId>,
 ) -> Option<Evidence> {
-    if let Some(call) = call_in(case, &case.rejected_calls, member, turn)
-        && let Change::Rejected(error) = &call.kind.output()?.change
-    {
-        return Some(Evidence::new(call.id, format!("a call of {member} failed: {error}")));
-    }
+    let rejected = call_in(case, &case.rejected_calls, member, turn);
+    let rejected = rejected.and_then(|call| Some((call.id, &call.kind.output()?.destination)));
     // A database records no error response, but the request that triggers this fault is the first to get one.
-    case.faults.iter().filter(|fault| turn.contains(&fault.id)).find_map(|fault| {
+    let statement = |fault: &&Event| {
         let MachineEvent::Fault { fault: FaultKind::FailingService, .. } = fault.kind.machine()?
         else {
             return None;
@@ -501,10 +498,21 @@ fn failure_in<'a>(
         let ProgramEvent::PeerRequested { peer, what } = request.kind.program()? else {
             return None;
         };
-        (request.node == *member && *peer == fault.node && case.is_real(peer)).then(|| {
-            Evidence::new(request.id, format!("{member} sent {what} to {peer}, which failed"))
-        })
-    })
+        (request.node == *member && *peer == fault.node && case.is_real(peer))
+            .then_some((request.id, what))
+    };
+    let mut faults = case.faults.iter().filter(|fault| turn.contains(&fault.id));
+    let (failure, kind) = rejected.or_else(|| faults.find_map(statement))?;
+    // Each record that was finished meanwhile accounts for one further such call.
+    let later = case.events_on(member, failure..).skip_while(|event| event.id == failure);
+    let later = later.take_while(|event| event.id <= turn.end);
+    let retries = later.map(|event| match event.kind.program() {
+        Some(ProgramEvent::PeerRequested { what, .. }) if what == kind => 1,
+        Some(ProgramEvent::Processed { .. }) => -1,
+        _ => 0,
+    });
+    (retries.sum::<i64>() <= 0)
+        .then(|| Evidence::new(failure, format!("{member} got an error for {kind}")))
 }
 
 /// Returns the failure after which the group committed past a record's copy in a retry topic.
@@ -518,6 +526,27 @@ fn failure_on_copy(case: &Case<'_>, group: &str, copy: &Acked<'_>) -> Option<Evi
     let own = case.failed.get(&(group, partition, offset)).filter(|own| turn.contains(own));
     own.map(|own| evidence_of(case, case.history.event(*own)))
         .or_else(|| failure_in(case, &poll.node, &turn))
+}
+
+/// Returns evidence that a program had stored this record as pending, as in an outbox, before it committed past it.
+pub(crate) fn stored_as_pending(
+    case: &Case<'_>,
+    group: &str,
+    (partition, offset): Place<'_>,
+) -> Option<Evidence> {
+    let mut commits = case.commits_in(group, partition, case.partitions.last(partition));
+    let commit = commits.find(|commit| commit.upto > offset)?;
+    let stored = case.events_of_members(group, ..commit.event).find(|event| {
+        matches!(event.kind.program(), Some(ProgramEvent::Differed { of, .. }) if (&of.partition, of.offset) == (partition, offset))
+            && is_intermediate(case, group, event)
+    })?;
+    let destination = &case.history.write_behind(stored.id)?.kind.output()?.destination;
+    let says = format!(
+        "{} stored {} in {destination}, to finish it later",
+        stored.node,
+        at(partition, offset)
+    );
+    Some(Evidence::new(stored.id, says))
 }
 
 /// Returns evidence that a program stores records and finishes them later, so that it may commit before their work: a process

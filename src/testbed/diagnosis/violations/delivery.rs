@@ -12,9 +12,10 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 use crate::case::Case;
 use crate::causes::{
     Completion, Missed, Repetition, RepetitionCause, describe_end, describe_event,
-    describe_stopped, evidence_of, or_overtaking, stored_work, why_committed, why_copies_done,
-    why_dropped_by_program, why_lost_first, why_output_differs, why_output_missing,
-    why_repeated_work, why_row_missing, why_stalled, why_unprocessed, why_value_recurs,
+    describe_stopped, evidence_of, or_overtaking, stored_as_pending, stored_work, why_committed,
+    why_copies_done, why_dropped_by_program, why_lost_first, why_output_differs,
+    why_output_missing, why_repeated_work, why_row_missing, why_stalled, why_unprocessed,
+    why_value_recurs,
 };
 
 pub(super) fn verb(measure: Measure) -> &'static str {
@@ -160,14 +161,24 @@ pub(super) fn unprocessed<'a>(
         }
         _ => violation,
     });
-    let stored = case.runs_programs(group).then(|| stored_work(case, group)).flatten();
-    let explained = named.map(|violation| match (violation.cause, &stored) {
-        (Cause::CommittedBeforeProcessing, Some(stored)) => {
-            Violation { cause: Cause::LostBetweenHops, ..violation }.with([stored.clone()])
-        }
-        _ => violation,
-    });
-    explained.collect()
+    named.map(|violation| or_lost_from_store(case, group, violation)).collect()
+}
+
+/// Corrects the cause of a loss in a program that commits once it has stored a record. Such a commit is not too early.
+fn or_lost_from_store(case: &Case<'_>, group: &str, violation: Violation) -> Violation {
+    let Some(record) = violation.records.first().filter(|_| case.runs_programs(group)) else {
+        return violation;
+    };
+    let pending = || stored_as_pending(case, group, (&record.partition, record.offset));
+    let stored = match violation.cause {
+        Cause::CommittedBeforeProcessing => pending().or_else(|| stored_work(case, group)),
+        Cause::SkippedByProgram => pending(),
+        _ => None,
+    };
+    match stored {
+        Some(stored) => Violation { cause: Cause::LostBetweenHops, ..violation }.with([stored]),
+        None => violation,
+    }
 }
 
 pub(super) fn commit_ahead(
