@@ -206,7 +206,7 @@ def worst(grades):
 def grade_cause(answer, finding):
     if finding["cause"] in (None, "unexplained"):
         return "none"
-    return "right" if finding["cause"] in answer["causes"] else "WRONG"
+    return "right" if finding["cause"] in answer["causes"] + answer.get("later", []) else "WRONG"
 
 
 def grade_line(answer, finding):
