@@ -494,7 +494,12 @@ impl Session<'_> {
         streams: &Streams,
     ) -> anyhow::Result<()> {
         let results = results(self.args, &report.name, report.result == Conclusion::Pass)?;
-        secrets::withhold_values(|| own_words(outcome, report, &self.programs, streams));
+        let page =
+            results.as_ref().map(|results| results.path(PAGE)).transpose()?.unwrap_or_default();
+        secrets::withhold_values(|| {
+            own_words(outcome, report, &self.programs, streams)
+                + &self.programs.command(&page, &streams.consent.given)
+        });
         if let Some(results) = &results {
             for (finding, shown) in outcome.findings.iter().zip(&mut report.findings) {
                 let file = results.new_path(&shown.title, "scenario.toml");

@@ -117,7 +117,8 @@ fn forms(secret: &str) -> Vec<String> {
                 _ => format!("\\u{it:04x}"),
             })
             .collect();
-        for escaped in [text.as_bytes().escape_ascii().to_string(), units] {
+        let bytes = text.as_bytes().escape_ascii().to_string();
+        for escaped in [bytes.replace("\\\"", "\""), bytes, units] {
             all.extend([json(&escaped), escaped]);
         }
         // Within a longer text, as in HTTP's basic authentication, the encoding depends on the alignment.
@@ -147,7 +148,11 @@ pub(super) fn add<'v>(variables: impl IntoIterator<Item = &'v (String, String)>,
     let (values, _) = &mut *VALUES.write().unwrap_or_else(PoisonError::into_inner);
     for (name, value) in variables {
         all.extend(secrets_of(parts(name, value), public));
-        values.extend(value.lines().filter(|line| !public.contains(line)).map(str::to_owned));
+        // A program may use a part of a value, or escape its punctuation in any way.
+        let words = value.split(|letter: char| !letter.is_alphanumeric() && !"-_".contains(letter));
+        values.extend(
+            value.lines().chain(words).filter(|part| !public.contains(part)).map(str::to_owned),
+        );
     }
     all.sort();
     all.dedup();
@@ -245,6 +250,7 @@ mod tests {
             ("JAAS=Plain required password=\"swordfish\";", "required swordfish", "required ***"),
             ("DB_PASS=a\"b<c&d", r#""a\"b<c&d" a"b&lt;c&amp;d"#, "\"***\" ***"),
             ("DB_PASS=sé-secret", r"b's\xc3\xa9-secret' s\u00e9-secret", "b'***' ***"),
+            (r#"DB_PASS=a'b"c\d"#, r#"'a\'b"c\\d'"#, "'***'"),
             ("DB_PASS=hunter2hunter", "Basic YTpodW50ZXIyaHVudGVy", "Basic YTpo***"),
         ] {
             assert_eq!(shown(variable, text), expected, "{variable}");
