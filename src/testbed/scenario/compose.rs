@@ -18,6 +18,16 @@ pub struct ComposeFile {
     pub(crate) interpolated: Environment,
 }
 
+/// Applies each `<<`, the innermost first. `apply_merge` alone leaves those of a mapping that is itself merged.
+fn merge(value: &mut Value) -> Result<(), serde_yaml_ng::Error> {
+    match value {
+        Value::Mapping(mapping) => mapping.values_mut().try_for_each(merge)?,
+        Value::Sequence(items) => items.iter_mut().try_for_each(merge)?,
+        _ => {}
+    }
+    value.apply_merge()
+}
+
 impl ComposeFile {
     /// The variables are those of the `.env` beside it, of `env_files` and of `given`. Later ones take precedence.
     ///
@@ -27,7 +37,7 @@ impl ComposeFile {
         let (file, text) = (path.display(), read(path)?);
         let invalid = |error| format!("{file}: {error}");
         let mut yaml: Value = serde_yaml_ng::from_str(&text).map_err(invalid)?;
-        yaml.apply_merge().map_err(invalid)?;
+        merge(&mut yaml).map_err(invalid)?;
         yaml["services"].as_mapping().ok_or_else(|| format!("{file} has no `services`"))?;
         let directory = path.parent().unwrap_or(Path::new("")).to_owned();
         let mut variables = read_env(&directory.join(".env")).unwrap_or_default();

@@ -284,7 +284,8 @@ mod tests {
     fn a_compose_file_gives_the_environment_and_the_servers() {
         let directory = tempfile::tempdir().unwrap();
         let yaml = r#"
-x-env: &env {DB: "db:${PORT}", DEBUG: true}
+x-base: &base {DB: none, DEBUG: true}
+x-env: &env {<<: *base, DB: "db:${PORT}"}
 services:
   app: {build: ., env_file: .env, environment: {<<: *env, N: 1}}
   admin: {image: mongo-express}
