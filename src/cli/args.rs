@@ -138,7 +138,7 @@ pub(super) struct Check {
     pub key_format: Vec<String>,
 
     /// A sample request, for a web service that produces: 'POST http://localhost:8000/orders {"id": "order-1"}'
-    #[arg(long, value_name = "REQUEST", conflicts_with_all = ["records", "value", "topic", "line"], help_heading = INPUT)]
+    #[arg(long, value_name = "REQUEST", conflicts_with_all = ["records", "value", "topic"], help_heading = INPUT)]
     pub request: Option<retrial_check::Request>,
 
     /// A header of that request

@@ -141,6 +141,9 @@ impl<'p> Draft<'p> {
         if services.len() > 1 && !has_topics && program.topic.is_none() {
             return Err("several services need samples that name their topic (--records), or --topic, or --request".into());
         }
+        if services.len() == 1 && program.request.is_some() && program.line.is_some() {
+            return Err("--line is for a consumer, and --request for a web service: name both programs with --service".into());
+        }
         if let Some(missing) = program.migrations.iter().find(|it| !Path::new(it).exists()) {
             return Err(format!("--migrations {missing}: there is no such file or directory"));
         }

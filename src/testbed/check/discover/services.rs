@@ -204,7 +204,8 @@ pub(super) fn prepare(
             );
             written_env.extend(own);
         } else if !built.is_empty() {
-            notes.push(format!("No variables from {file}: --service selects one of {built}"));
+            let note = format!("No variables from {file}: --service selects one of {built}");
+            notes.extend((!notes.contains(&note)).then_some(note));
         }
         written_env.extend(given.clone());
         all.push(Service {
