@@ -137,9 +137,7 @@ impl Search<'_> {
         for index in 0..self.draft.services.len() {
             let is_alone = self.draft.services.len() == 1;
             let service = &mut self.draft.services[index];
-            let mut outputs = trial.history.events.iter().filter_map(|event| event.kind.output());
-            service.only_logs = !is_alone
-                && !outputs.any(|output| *output.by == service.machine && hint(output).is_none());
+            service.only_logs = !is_alone && !has_worked(&trial, &service.machine);
             let has_joined = |group: &String| {
                 let client = GroupPlan::client_in(&service.machine, group);
                 let mut own = trial.history.events.iter().filter(|event| *event.node == client);
@@ -266,12 +264,13 @@ impl Search<'_> {
             draft.input.learn(&trial, start);
             let problem = obstacle(draft, &trial, start);
             let has_erred = problem.is_some() || draft.input.lasting_error().is_some();
-            // A consumer finds a topic only minutes after another program has created it.
+            // A consumer finds a topic only minutes after another program has created it, and a send to a missing topic
+            // may fail without a word.
             let is_waiting = draft.services.len() > 1
-                && draft
-                    .services
-                    .iter()
-                    .any(|service| service.groups.is_empty() && service.written.is_empty());
+                && draft.services.iter().any(|service| {
+                    (service.groups.is_empty() && service.written.is_empty())
+                        || !has_worked(&trial, &service.machine)
+                });
             if (has_erred || is_waiting)
                 && before != (draft.peers.handshakes.len(), draft.topic_count())
             {
@@ -445,6 +444,12 @@ fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
         .resolve(&mut plan)
         .map_err(|why| Problem::new(why, ""))?;
     Ok(plan)
+}
+
+/// True if the machine has written anything but logs and caches.
+fn has_worked(trial: &Trial, machine: &str) -> bool {
+    let mut outputs = trial.history.events.iter().filter_map(|event| event.kind.output());
+    outputs.any(|output| *output.by == *machine && hint(output).is_none())
 }
 
 /// True if a server that the trial's first plan lacks has kept a probe waiting, whose outputs may then be taken for those of the
