@@ -129,6 +129,8 @@ fn search(
     search.announce(&tried);
     search.has_ended |= search.advance(0).is_break();
     tried.extend(search.singles(own, &mut outcome));
+    let stage = &with_found_topics(stage, &tried);
+    search.stage = stage;
     tried.extend(search.with_all_members(with_new_writes(stage, &reference.points, &tried)));
     let mut pairs = pairs(stage, &reference.points, &tried, options);
     let is_aimed = options.allows(Fault::Kill)
@@ -351,6 +353,15 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         }
         ControlFlow::Continue(())
     }
+}
+
+/// Adds the topics that a program has asked for only after a fault, so that a second fault can be aimed at them.
+fn with_found_topics(stage: &Stage, rounds: &[Tried]) -> Arc<Stage> {
+    let mut stage = stage.clone();
+    for (name, topic) in rounds.iter().flat_map(|tried| &tried.attempt.stage.plan.topics) {
+        stage.plan.topics.entry(name.clone()).or_insert_with(|| topic.clone());
+    }
+    Arc::new(stage)
 }
 
 fn attempts(stage: &Arc<Stage>, rounds: Vec<Round>, is_first: bool) -> Vec<Attempt> {
