@@ -4,6 +4,7 @@ use retrial_history::{TransactionOutcome, TransactionResult};
 use retrial_model::{Acked, Model, has_old_value, tombstone_removal};
 use retrial_plan::Exemption;
 use retrial_types::Offset;
+use rustc_hash::FxHashSet as HashSet;
 
 use crate::anomalies::{Required, Survival};
 
@@ -12,17 +13,24 @@ use crate::anomalies::{Required, Survival};
 /// A record remains required if Kafka lost it, or if it was deleted after the group had started reading: the producer
 /// received an acknowledgement, and the group never saw the record.
 ///
+/// A real program also owes each record of a real program that is in the log without an acknowledgement, as with `acks=0`
+/// or after a timeout. That record counts as its sender's output, so no other verdict would show its loss.
+///
 /// *Excludes* `acks-zero`, `waived`, `outside-assignment`, `copy-in-retry-topic`, `superseded-by-compaction`, `tombstone-expired`
 /// (unless the group has an older value of the key), `uncommitted-transaction`, `deleted-before-start` and
 /// `after-read-back`.
 ///
-/// *Does not check* records whose producer received no acknowledgement, even if they are in the log.
+/// *Does not check* other records whose producer received no acknowledgement, even if they are in the log.
 pub(crate) fn records<'a>(
     model: &'a Model<'a>,
     group: &'a str,
 ) -> impl Iterator<Item = Result<Required<'a>, Exemption>> {
     let topics = model.topics_of(group);
-    let in_topics = model.acked.iter().filter(move |acked| {
+    let is_program = model.history.setup.groups.get(group).is_some_and(|group| group.program);
+    let unconfirmed = if is_program { &model.unconfirmed[..] } else { &[] };
+    let located: HashSet<_> = unconfirmed.iter().map(|logged| logged.record).collect();
+    let others = model.acked.iter().filter(move |acked| !located.contains(acked.record));
+    let in_topics = others.chain(unconfirmed).filter(move |acked| {
         topics.contains(&acked.partition.topic.0)
             && !model.is_leaderless(acked.partition)
             && !model.is_second_reader(group, acked.partition)

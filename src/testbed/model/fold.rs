@@ -11,6 +11,7 @@ use retrial_plan::EffectKind;
 use retrial_types::{Offset, SortedMap, TopicPartition, node_id};
 use rustc_hash::FxHashMap as HashMap;
 
+use crate::clients::is_part_of;
 use crate::records::{Acked, FinalLog};
 use crate::shares::ShareGroup;
 use crate::timelines::{END, Output, Timelines};
@@ -31,6 +32,7 @@ impl<'a> Model<'a> {
             model.apply(event, &mut outputs);
         }
         model.count_outputs(&outputs);
+        model.find_unconfirmed();
         model
     }
 
@@ -50,6 +52,7 @@ impl<'a> Model<'a> {
             questions: Vec::new(),
             send_ends: Vec::new(),
             acked: Vec::new(),
+            unconfirmed: Vec::new(),
             targets: Default::default(),
             copies: HashMap::default(),
             logged: Default::default(),
@@ -406,6 +409,25 @@ impl<'a> Model<'a> {
         }
         self.timelines.requests.count_outputs(count);
         self.copies = copies;
+    }
+
+    fn find_unconfirmed(&mut self) {
+        if !self.history.setup.groups.values().any(|group| group.program) {
+            return;
+        }
+        let servers = &self.history.setup.servers;
+        let is_server = |client: &str| servers.iter().any(|server| is_part_of(client, server));
+        for (&partition, log) in &self.logs {
+            for LoggedRecord { id, offset, .. } in log.records {
+                if let Some(record) = id
+                    && self.ack_of(record).is_none_or(|acked| acked.offset < Offset(0))
+                    && (self.is_program(&record.producer) || is_server(&record.producer))
+                    && let Some(event) = self.sent(record)
+                {
+                    self.unconfirmed.push(Acked { record, partition, offset: *offset, event });
+                }
+            }
+        }
     }
 
     /// True if the acknowledgement is for an earlier topic of the same name, which has since been recreated.

@@ -54,6 +54,19 @@ const EFFECTS: &str = "
     * billing/1 observes 2 1 => billing/1 observes 0 1; billing/1 observes 2 1
     = holds billing effect-exactly-once
 
+    # another program's record is in the log without an acknowledgement
+    is-a-program
+    shop-is-a-program
+    shop acks 0
+    shop doubts shop#1
+    billing/1 polls 0 orders-0@1=shop#1
+    billing/1 processes 0..1
+    billing/1 commits 2
+    log 0..1
+    = holds billing effect-at-least-once
+    * billing/1 processes 0..1 => billing/1 processes 0
+    = violated billing effect-at-least-once
+
     # a record goes through a retry topic
     is-a-program
     has-keys
