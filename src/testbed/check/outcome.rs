@@ -420,10 +420,12 @@ impl Outcome {
             return Status::Violated;
         }
         // A symptom that is forbidden must have been looked for, in at least one of the programs.
-        let is_checked = |symptom| {
+        let is_checked = |symptom, of: Option<&String>| {
             let mut claims = self.tallies.iter().enumerate();
-            claims.any(|(index, it)| {
-                it.claim.symptom == symptom && self.status_of(index) != Status::NotChecked
+            claims.any(|(index, Tally { claim, .. })| {
+                claim.symptom == symptom
+                    && of.is_none_or(|of| claim.of == *of)
+                    && self.status_of(index) != Status::NotChecked
             })
         };
         // Only one shard sends the malformed record, and a trial with a fixed end is never quiescent.
@@ -437,7 +439,14 @@ impl Outcome {
             .tallies
             .iter()
             .filter(|it| it.claim.is_required && !is_elsewhere(it.claim.symptom));
-        let is_complete = required.all(|tally| is_checked(tally.claim.symptom));
+        // Loss must have been looked for in each program that has done work.
+        let is_overlooked = |Claim { symptom, of, .. }: &Claim| {
+            *symptom == Symptom::Loss
+                && is_checked(Symptom::Duplicate, Some(of))
+                && !is_checked(Symptom::Loss, Some(of))
+        };
+        let is_complete = required
+            .all(|Tally { claim, .. }| is_checked(claim.symptom, None) && !is_overlooked(claim));
         let least = if self.coverage.singles().tried > 0 && is_complete {
             Status::Holds
         } else {

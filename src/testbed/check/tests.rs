@@ -375,6 +375,22 @@ fn every_fault_at_every_point_is_a_valid_scenario_even_among_namesakes() {
 }
 
 #[test]
+fn a_group_that_works_and_owes_nothing_does_not_pass_beside_another() {
+    let plan = plan(&format!(
+        r#"{COMMITS_LAST}
+[groups.mail]
+topics = ["invoices"]
+config.auto.offset.reset = "earliest"
+[producers.careless]
+topic = "invoices"
+records = 20
+config = {{ acks = 0, enable.idempotence = false }}"#
+    ));
+    let options = Options { pairs: 0, ..only(&[Fault::LeaderMove]) };
+    assert_eq!(checked(&plan, &options).status(), Status::NotChecked);
+}
+
+#[test]
 fn an_order_that_was_never_checked_and_an_empty_shard_do_not_pass() {
     let mut keyless = Plan::clone(&plan(COMMITS_LAST));
     keyless.producers["shop"].key = None;
