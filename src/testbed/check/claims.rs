@@ -301,6 +301,37 @@ impl<'t> Judge<'t> {
             .any(|record| model().has_first_reader_passed(of, &record.partition, record.offset))
     }
 
+    /// True if a caller's claim is violated only at outputs for which a group has a finding that counts as much. A request owes
+    /// the outputs of all services, and a finding should name the one that went wrong.
+    fn is_downstream(
+        &self,
+        whole: &Claim,
+        is_own: &dyn Fn(&Violation) -> bool,
+        is_last: bool,
+    ) -> bool {
+        let plan = &self.trial.plan;
+        if !plan.callers.contains_key(&whole.of) || whole.output().is_some() {
+            return false;
+        }
+        let violated = self.results().filter(|(part, result)| {
+            // Work that waits is reported as a stall, in the last round.
+            let waits =
+                |missing| is_last && part.symptom == Symptom::Loss && self.waits(&part.of, missing);
+            part.symptom == whole.symptom
+                && part.output().is_some()
+                && violations(result).into_iter().any(|found| is_own(found) || waits(found))
+        });
+        let (own, mut others): (Vec<_>, Vec<_>) =
+            violated.map(|(part, _)| part).partition(|part| part.of == whole.of);
+        others.retain(|part| {
+            let is_required =
+                self.claims.iter().any(|claim| claim.is_required && claim.covers(part));
+            plan.groups.contains_key(&part.of) && (is_required || !whole.is_required)
+        });
+        !own.is_empty()
+            && own.iter().all(|part| others.iter().any(|other| other.output() == part.output()))
+    }
+
     fn is_in_crash_loop(&self, of: &str) -> bool {
         let mut stalls = self.found(Symptom::Stall, of).into_iter();
         self.is_stalled(of) && stalls.any(|stall| stall.cause == Cause::ProgramFailed)
@@ -372,6 +403,12 @@ impl<'t> Judge<'t> {
                         && self.is_in_crash_loop(of) =>
                 {
                     Judgement::Unknown(CRASH_LOOP.to_owned())
+                }
+                // At a bad record, the group's stall may be allowed.
+                (_, Judgement::Violated(_))
+                    if blocked.is_none() && self.is_downstream(claim, is_own, is_last) =>
+                {
+                    Judgement::Skipped
                 }
                 (_, Judgement::Holds)
                     if symptom == Loss
