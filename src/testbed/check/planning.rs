@@ -242,7 +242,7 @@ pub(crate) fn pairs(
         (round.is_long(), !matches!(round.fault(), Some(Fault::Terminate | Fault::Unavailable)))
     });
     let mut ranked = Vec::new();
-    for tried in firsts {
+    for tried in &firsts {
         for point in tried.points.iter().filter(|it| seen.insert(&it.kind)) {
             // The program's own error handling is less tested than that of its client library.
             let (stride, most) = if point.fits(Aim::Recovery) { (3, 2) } else { (1, SECOND.len()) };
@@ -250,6 +250,20 @@ pub(crate) fn pairs(
             ranked.extend(
                 all.map(|(rank, second)| (rank * stride, followed_by(tried.round(), second))),
             );
+        }
+    }
+    // A rejected record is diverted by a process that goes on. The first fault above may be one that ends it before its commit.
+    for tried in firsts.iter().filter(|tried| tried.round().fault() == Some(Fault::RejectRecords)) {
+        let new =
+            tried.points.iter().filter(|point| known.iter().all(|old| old.kind != point.kind));
+        let all = new.flat_map(|point| seconds(stage, point, options));
+        for second in all.filter(|second| second.fault == Fault::RejectRecords) {
+            let is_planned = ranked.iter().any(|(_, pair)| {
+                pair.fault() == Some(Fault::RejectRecords)
+                    && pair.faults[1].fault == second.fault
+                    && pair.faults[1].point.kind == second.point.kind
+            });
+            ranked.extend((!is_planned).then(|| (1, followed_by(tried.round(), second))));
         }
     }
     ranked.sort_by_key(|it| it.0);
