@@ -91,6 +91,39 @@ fn an_output_of_a_timer_is_judged_or_asked_about() {
     assert_has(&report, &["within = "]);
 }
 
+#[test]
+#[ignore = "needs Go"]
+fn a_service_owes_the_records_that_another_has_sent_without_an_acknowledgement() {
+    let case = Case::new("unacknowledged");
+    let check = |bug, code| {
+        let services = ["--service=shop=./service shop", "--service=notifier=./service notifier"];
+        let work = ["check", "--request", REQUEST, "--line=notified {record}"];
+        let flags =
+            ["--env=CASE=unacknowledged", bug, "--only=terminate", "--pairs=0", "--fail-fast"];
+        case.run(&[&work[..], &services, &flags].concat(), &[code])
+    };
+    assert_has(&check("--env=BUG=no", 0), &["✓ notifier loses nothing"]);
+    assert_has(&check("--env=BUG=yes", 1), &["✗ notifier loses work"]);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_dead_letter_fails_too_and_only_the_service_that_drops_it_is_named() {
+    let case = Case::new("dead-letter-fails");
+    let check = |flags: &[&str]| {
+        let services = ["--service=shop=./service shop", "--service=billing=./service billing"];
+        let common = ["check", "--request", REQUEST, "--env=CASE=dead-letter-fails"];
+        case.run(&[&common[..], &services, flags].concat(), &[1])
+    };
+    let report = check(&["--only=terminate,reject-records", "--pairs=3"]);
+    assert_has(&report, &["✗ billing loses work"]);
+    assert!(!report.contains("shop loses work"), "{report}");
+    assert_has(
+        &check(&["--only=reject-records", "--env=BUG=yes", "--fail-fast"]),
+        &["✗ shop loses work"],
+    );
+}
+
 /// Like [`twins`], for a web service.
 fn web_twins(name: &'static str, options: &str) -> String {
     let case = Case::new(name);
