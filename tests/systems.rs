@@ -227,5 +227,6 @@ fn each_kind_of_event_from_another_service_owes_its_own_outputs() {
         &check(&["--env=BUG=yes"], 1),
         &["✗ charger loses work", "api/refunds: lost", drafts],
     );
-    check(&[&format!("--output={drafts}=best-effort")], 0);
+    let report = check(&[&format!("--output={drafts}=best-effort"), "--only=malformed"], 0);
+    assert_has(&report, &["· charger gets past a bad record", "no bad record has reached it"]);
 }

@@ -332,6 +332,51 @@ impl<'t> Judge<'t> {
             && own.iter().all(|part| others.iter().any(|other| other.output() == part.output()))
     }
 
+    /// True if a record that is not owed has reached this group. A service upstream may have dropped all of those.
+    fn has_bad_record(&self, of: &str) -> bool {
+        let model = self.model.get_or_init(|| Model::of(&self.trial.history));
+        let groups = model.history.setup.with_additional(of);
+        let seen = groups.flat_map(|group| model.consumption.seen_by(group));
+        let mut records = seen.filter_map(|seen| seen.entry.record.as_ref());
+        records.any(|record| model.waived.iter().any(|(_, waived)| *waived == record))
+    }
+
+    /// True if the claim is about this kind of round.
+    fn applies(&self, claim: &Claim, is_last: bool, tolerated: Option<Symptom>) -> bool {
+        use Symptom::*;
+        let blocked = tolerated.filter(|symptom| *symptom != RepeatedInput);
+        let (plan, of, symptom) = (&self.trial.plan, &*claim.of, claim.symptom);
+        match symptom {
+            Stall | Blocked | BlockedByNull | BlockedByRejection => {
+                symptom == blocked.unwrap_or(Stall)
+            }
+            RepeatedInput => tolerated == Some(symptom),
+            Hang => claim.is_required && blocked.is_none(),
+            // Only further input makes a program repeat a commit that a fault has made fail.
+            Uncommitted => {
+                blocked.is_none()
+                    && (plan.run.paced || plan.steps.iter().all(|it| it.is_narration()))
+            }
+            // Any group may be a hop of a caller's requests, which then wait behind the record.
+            Loss | WrongValue => {
+                blocked.is_none()
+                    || plan.groups.contains_key(of)
+                    || !plan.groups.keys().any(|it| self.is_stalled(it))
+            }
+            Unmet => tolerated.is_none(),
+            Duplicate if tolerated == Some(RepeatedInput) => false,
+            // A crash loop repeats the work before the record.
+            Duplicate | Reorder => {
+                blocked.is_none()
+                    || !is_last
+                    || plan
+                        .groups
+                        .keys()
+                        .all(|it| !self.is_stalled(it) && self.found(Hang, it).is_empty())
+            }
+        }
+    }
+
     fn is_in_crash_loop(&self, of: &str) -> bool {
         let mut stalls = self.found(Symptom::Stall, of).into_iter();
         self.is_stalled(of) && stalls.any(|stall| stall.cause == Cause::ProgramFailed)
@@ -348,38 +393,8 @@ impl<'t> Judge<'t> {
     ) -> Vec<Judgement> {
         use Symptom::*;
         let blocked = tolerated.filter(|it| *it != RepeatedInput);
-        let plan = &self.trial.plan;
         let judged = self.results().map(|(claim, result)| {
             let (of, symptom) = (&*claim.of, claim.symptom);
-            let applies = match symptom {
-                Stall | Blocked | BlockedByNull | BlockedByRejection => {
-                    symptom == blocked.unwrap_or(Stall)
-                }
-                RepeatedInput => tolerated == Some(symptom),
-                Hang => claim.is_required && blocked.is_none(),
-                // Only further input makes a program repeat a commit that a fault has made fail.
-                Uncommitted => {
-                    blocked.is_none()
-                        && (plan.run.paced || plan.steps.iter().all(|it| it.is_narration()))
-                }
-                // Any group may be a hop of a caller's requests, which then wait behind the record.
-                Loss | WrongValue => {
-                    blocked.is_none()
-                        || plan.groups.contains_key(of)
-                        || !plan.groups.keys().any(|it| self.is_stalled(it))
-                }
-                Unmet => tolerated.is_none(),
-                Duplicate if tolerated == Some(RepeatedInput) => false,
-                // A crash loop repeats the work before the record.
-                Duplicate | Reorder => {
-                    blocked.is_none()
-                        || !is_last
-                        || plan
-                            .groups
-                            .keys()
-                            .all(|it| !self.is_stalled(it) && self.found(Hang, it).is_empty())
-                }
-            };
             let loss = self.result(Loss, of);
             let mut found = violations(result);
             found.retain(|it| match symptom {
@@ -392,7 +407,7 @@ impl<'t> Judge<'t> {
                 Duplicate | RepeatedInput | Reorder | Unmet => is_own(it),
             });
             match (&self.trial.end, claim.judgement(self.trial, result, found)) {
-                _ if !applies => Judgement::Skipped,
+                _ if !self.applies(claim, is_last, tolerated) => Judgement::Skipped,
                 (TrialEnd::SetupFailed { client, what, .. }, _) if is_last && claim.is_required => {
                     Judgement::Unknown(format!("{client}: {what}"))
                 }
@@ -417,6 +432,9 @@ impl<'t> Judge<'t> {
                         && self.waits_for_second_reader(of) =>
                 {
                     Judgement::Unknown(TWO_READERS.to_owned())
+                }
+                (_, Judgement::Holds) if symptom == Blocked && !self.has_bad_record(of) => {
+                    Judgement::Vacuous("no bad record has reached it".to_owned())
                 }
                 (_, Judgement::Holds | Judgement::Vacuous(_))
                     if questions.iter().any(|question| claim.depends_on(question)) =>
