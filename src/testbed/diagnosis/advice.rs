@@ -59,6 +59,9 @@ impl<'a> Seen<'_, 'a> {
             ResponseLost if self.writes().any(|write| case.history.setup.servers.contains(&write.node)) => Some(
                 "Make the write idempotent, such as with a unique key: a commit without a response may have succeeded.",
             ),
+            LostByDatabase if self.outputs().any(|output| output.destination.starts_with("redis ")) => Some(
+                "Run Redis with appendonly yes and appendfsync always, or keep there only what can be rebuilt.",
+            ),
             NotRevoked => Some(STOP_WORK),
             Redelivered if !case.shares.contains_key(of) => None,
             ReprocessedAfterRestart | ReprocessedAfterRebalance
