@@ -165,7 +165,7 @@ fn an_entity_need_not_be_the_key() {
     );
     assert_has(
         &twins(&with_samples("status", &[&first, &second]), "lag"),
-        &["One story", "✗ worker loses work"],
+        &["One story", "✗ worker writes a wrong value (stale-value)"],
     );
 }
 
