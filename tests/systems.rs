@@ -122,6 +122,27 @@ fn a_dead_letter_fails_too_and_only_the_service_that_drops_it_is_named() {
         &check(&["--only=reject-records", "--env=BUG=yes", "--fail-fast"]),
         &["✗ shop loses work"],
     );
+    // An accepted finding of the consumer could hide one of the web service.
+    let services = ["--service=shop=./service shop", "--service=billing=./service billing"];
+    let write = [
+        "check",
+        "--request",
+        REQUEST,
+        "--env=CASE=dead-letter-fails",
+        "--write=saved.scenario.toml",
+    ];
+    case.run(&[&write[..], &services].concat(), &[0]);
+    let file = case.directory.join("saved.scenario.toml");
+    let accept = "[[accept]]\nfinding = 'billing loses work (record-too-large)'\nreason = 'known'";
+    fs::write(&file, format!("{}\n{accept}", fs::read_to_string(&file).unwrap())).unwrap();
+    let saved = [
+        "check",
+        "saved.scenario.toml",
+        "--env=CASE=dead-letter-fails",
+        "--only=terminate,reject-records",
+        "--pairs=3",
+    ];
+    assert_has(&case.run(&saved, &[1]), &["✗ shop loses work"]);
 }
 
 /// Like [`twins`], for a web service.

@@ -154,7 +154,8 @@ impl Attempt {
             });
             starts.partition_point(|it| is_total || *it <= last).saturating_sub(1)
         };
-        let (judge, actions) = (Judge::new(&self.stage.claims, trial), activities(trial));
+        let (judge, actions) =
+            (Judge::new(&self.stage.claims, self.stage.accepts_findings, trial), activities(trial));
         let asked = trial.history.events.iter().filter_map(|event| {
             let ProgramEvent::Asked(question) = event.kind.program()? else { return None };
             let cause = trial.history.causes(event.id).next().map_or(event.id, |cause| cause.id);

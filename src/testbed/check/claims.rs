@@ -254,13 +254,14 @@ fn require(plan: &Plan, expectation: &Expectation, claims: &mut Vec<Claim>) {
 /// Judges the claims in one trial, whose first expectations must be theirs.
 pub(crate) struct Judge<'t> {
     claims: &'t [Claim],
+    accepts_findings: bool,
     trial: &'t Trial,
     model: OnceCell<Model<'t>>,
 }
 
 impl<'t> Judge<'t> {
-    pub fn new(claims: &'t [Claim], trial: &'t Trial) -> Self {
-        Judge { claims, trial, model: OnceCell::new() }
+    pub fn new(claims: &'t [Claim], accepts_findings: bool, trial: &'t Trial) -> Self {
+        Judge { claims, accepts_findings, trial, model: OnceCell::new() }
     }
 
     fn results(&self) -> impl Iterator<Item = (&'t Claim, &'t ExpectationResult)> {
@@ -310,7 +311,11 @@ impl<'t> Judge<'t> {
         is_last: bool,
     ) -> bool {
         let plan = &self.trial.plan;
-        if !plan.callers.contains_key(&whole.of) || whole.output().is_some() {
+        // The caller may have a violation of its own there too, so the group's finding must be certain to count.
+        if self.accepts_findings
+            || !plan.callers.contains_key(&whole.of)
+            || whole.output().is_some()
+        {
             return false;
         }
         let violated = self.results().filter(|(part, result)| {

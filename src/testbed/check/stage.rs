@@ -61,6 +61,8 @@ pub(crate) struct Stage {
     pub uncommitted: Vec<String>,
     /// True if its trials have no spare members, whatever their faults.
     pub starts_all_members: bool,
+    /// True if the scenario has an `[[accept]]`.
+    pub accepts_findings: bool,
 }
 
 impl Stage {
@@ -79,6 +81,7 @@ impl Stage {
             claims,
             setup,
             malformed,
+            accepts_findings: !options.accepted.is_empty(),
             probe: probe.next_multiple_of(pass),
             probes,
             pass,
