@@ -1,8 +1,8 @@
 //! Lines about real programs: their effects, their retry topics, and what could not be observed.
 
 use retrial_history::{
-    Change, Content, EffectSetup, FaultKind, MachineEvent, Medium, NodeName, Output, ProgramEvent,
-    TrialEvent,
+    Change, Content, Delivery, EffectSetup, FaultKind, MachineEvent, Medium, NodeName, Output,
+    ProgramEvent, TrialEvent,
 };
 
 use crate::script::Script;
@@ -136,6 +136,22 @@ impl Script {
             "fails-call" => {
                 let call = call(words[0], Change::Rejected("500".into()), Content::default());
                 self.event(node, call);
+            }
+            // `billing/1 looks-up 1 500`: a call with the id of this record gets this status.
+            "looks-up" => {
+                let is_rejected = words[1] != "200";
+                let change =
+                    if is_rejected { Change::Rejected(words[1].into()) } else { Change::Append };
+                self.event("rates", call(node, change, Content::of([("id", words[0])])));
+                if is_rejected {
+                    let Delivery { partition, offset, .. } = self.all_of(&words[..1]).remove(0);
+                    let failed = ProgramEvent::ProcessingFailed {
+                        partition,
+                        offset,
+                        error: words[1].into(),
+                    };
+                    self.caused(node, self.find(|kind| kind.output().is_some()), failed);
+                }
             }
             // `billing/1 gets-error-from shop`: its statement triggers a fault of that server.
             "gets-error-from" => {

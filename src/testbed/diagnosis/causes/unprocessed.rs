@@ -5,7 +5,8 @@
 
 use retrial_guarantees::{Required, Survival};
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, PROGRAM_FAILED, PositionReason, ProgramEvent,
+    Change, ClientEvent, Event, EventId, EventKind, Field, Output, PROGRAM_FAILED, PositionReason,
+    ProgramEvent,
 };
 use retrial_invariants::{Evidence, LostByElection, Reason};
 use retrial_model::{Acked, Commit, Entry, PartitionTimeline, first_after};
@@ -251,7 +252,10 @@ fn why_dropped(
     }
     let own = case.failed.get(&key).copied().filter(|id| *id > delivered);
     let passed = commit.map(|commit| commit.event);
-    if let Some(failure) = dropping_failure(case, delivered, own, passed) {
+    let failure = dropping_failure(case, delivered, own, passed);
+    if let Some(failure) =
+        failure.filter(|failure| !succeeded_on_retry(case, *failure, passed.unwrap_or(END)))
+    {
         if let Some(commit) = passed.filter(|_| case.runs_programs(group)) {
             return Some(after_rejected_call(case, group, failure, commit));
         }
@@ -264,6 +268,23 @@ fn why_dropped(
         return Some((cause, Some(failure)));
     }
     passed.map(|_| (Cause::CommittedBeforeProcessing, None))
+}
+
+/// True if a failure is that of a call which its program has repeated with success before `end`.
+fn succeeded_on_retry(case: &Case<'_>, failure: EventId, end: EventId) -> bool {
+    fn fields(output: &Output) -> impl Iterator<Item = &Field> {
+        output.content.fields.iter().filter(|field| !field.is_incidental)
+    }
+    let Some(call) = case.history.event(failure).cause.map(|call| case.history.event(call)) else {
+        return false;
+    };
+    let Some(rejected) = call.kind.output() else { return false };
+    let later = case.events_on(&call.node, failure..).take_while(|event| event.id < end);
+    later.filter_map(|event| event.kind.output()).any(|retry| {
+        !matches!(retry.change, Change::Rejected(_) | Change::Unknown(_))
+            && (&retry.by, &retry.destination) == (&rejected.by, &rejected.destination)
+            && fields(retry).eq(fields(rejected))
+    })
 }
 
 /// Returns how a real program reacted to a failure. Its polls do not show that, because its client fetches ahead.
