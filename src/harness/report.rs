@@ -278,6 +278,8 @@ impl fmt::Display for Location {
 pub struct Question {
     /// The group or the caller whose contract it is.
     pub of: String,
+    /// The program that it is about: that group, or the web service of that caller.
+    pub subject: String,
     /// What happened: `orders-0@3 never reached redis totals, which looks like a cache`.
     pub what: String,
     /// The faults under which it did; none if it is about the samples.
@@ -292,11 +294,11 @@ impl Question {
     /// Returns what happened, the question, and the line that says yes.
     #[must_use]
     pub fn lines(&self) -> [String; 3] {
-        let Question { of, what, under, answer, flag } = self;
+        let Question { of, subject, what, under, answer, flag } = self;
         let more = if under.len() > 3 { " and others" } else { "" };
         let what = match under.len().min(3) {
-            0 => format!("{of}: {what}"),
-            shown => format!("{of}, under {}{more}: {what}", under[..shown].join(", ")),
+            0 => format!("{subject}: {what}"),
+            shown => format!("{subject}, under {}{more}: {what}", under[..shown].join(", ")),
         };
         match flag {
             Some(flag) => [what, "Is that intended? If so, add this flag:".into(), flag.clone()],

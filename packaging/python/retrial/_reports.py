@@ -83,12 +83,14 @@ class Question:
     """Something that keeps a check from passing until the contract of `of` has the line `answer`."""
 
     of: str
+    subject: str
     what: str
     answer: str
     flag: str | None
 
     def __str__(self) -> str:
-        return f"{self.of}: {self.what}\n    Is that intended? If so, add: {self.flag or self.answer}"
+        answer = f"add: {self.flag}" if self.flag else f"add to the contract of {self.of}: {self.answer}"
+        return f"{self.subject}: {self.what}\n    Is that intended? If so, {answer}"
 
 
 @dataclass(frozen=True)

@@ -96,6 +96,7 @@ impl Questions {
         let all = asked.chain(unsampled).map(|(Question { of, what, answer, .. }, under)| {
             report::Question {
                 of: of.to_string(),
+                subject: of.to_string(),
                 what: what.split_whitespace().collect::<Vec<_>>().join(" "),
                 under: under.iter().map(|faults| condition(faults)).collect(),
                 answer,

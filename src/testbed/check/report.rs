@@ -128,7 +128,8 @@ impl Outcome {
         };
         let columns = report.matrix.columns.iter_mut().filter(|column| column.output.is_some());
         let outputs = report.outputs.iter_mut().map(|output| &mut output.of);
-        for of in outputs.chain(columns.map(|column| &mut column.of)) {
+        let questions = report.questions.iter_mut().map(|question| &mut question.subject);
+        for of in outputs.chain(questions).chain(columns.map(|column| &mut column.of)) {
             *of = self.subjects.get(of).unwrap_or(of).clone();
         }
         match &self.breach {

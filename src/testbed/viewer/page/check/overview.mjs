@@ -82,7 +82,7 @@ export const Overview = () => html`
   <${Result} />
   ${report.questions.map(
     (it) => html`<p class="notice unknown">
-      <b>Is this intended?</b> ${it.of}: ${it.what}. If so, add <code>${it.flag ?? it.answer}</code>${it.flag ? "" : " to its contract"}.
+      <b>Is this intended?</b> ${it.subject}: ${it.what}. If so, add <code>${it.flag ?? it.answer}</code>${it.flag ? "" : ` to the contract of ${it.of}`}.
     </p>`,
   )}
   ${report.warnings.map((it) => html`<p class="notice allowed"><b>Warning:</b> ${it}</p>`)}
