@@ -2,9 +2,9 @@
 //!
 //! A program can only have copied an id from the one input that has it, so a match needs no field name and no context.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use retrial_history::Content;
+use retrial_history::{Content, Field};
 use rustc_hash::FxHashMap as HashMap;
 
 /// The index of an input in its ledger. Redeliveries, resends and copies in retry topics share it.
@@ -21,13 +21,15 @@ const MIN_HEX_LENGTH: usize = 8;
 const LONG: usize = 32;
 const MAX_LENGTH: usize = 128;
 
-/// The ids of all inputs so far, in lower case.
+/// The ids of all inputs so far.
 #[derive(Default)]
 pub(crate) struct Ids {
-    /// `None` for a word that several inputs have.
+    /// In lower case. `None` for a word that several inputs have.
     owners: HashMap<String, Option<Work>>,
     /// By their first byte, the lengths of the ids in descending order.
     lengths: Vec<Vec<usize>>,
+    /// See [`Ids::add_short`].
+    short: HashMap<String, Option<Work>>,
 }
 
 impl Ids {
@@ -48,14 +50,31 @@ impl Ids {
         }
     }
 
+    /// Adds an id that counts only as the whole value of a field in which an id is expected.
+    pub fn add_short(&mut self, id: &str, work: Work) {
+        let owner = self.short.entry(id.to_owned()).or_insert(Some(work));
+        *owner = owner.filter(|owner| *owner == work);
+    }
+
     /// Removes the ids of this input.
     pub fn remove(&mut self, work: Work) {
         self.owners.retain(|_, owner| *owner != Some(work));
+        self.short.retain(|_, owner| *owner != Some(work));
     }
 
-    /// Returns the words that several inputs have.
-    pub fn shared(&self) -> impl Iterator<Item = &String> {
-        self.owners.iter().filter(|(_, owner)| owner.is_none()).map(|(word, _)| word)
+    /// True if the text has an id that several inputs have.
+    pub fn has_shared(&self, text: &str) -> bool {
+        words(text).any(|word| self.owners.get(&word.to_ascii_lowercase()) == Some(&None))
+    }
+
+    /// Returns the input of which this is a short id.
+    pub fn find_short(&self, value: &str) -> Option<Work> {
+        *self.short.get(value)?
+    }
+
+    /// Returns the input of each id in the name and the value of a field.
+    pub fn find_in(&self, field: &Field) -> Vec<Work> {
+        [self.find(&field.name), self.find(&field.value)].concat()
     }
 
     /// Returns the input of each id in the text, from left to right. Of ids that overlap, the longest counts.
@@ -104,14 +123,6 @@ pub(crate) fn slots(content: &Content) -> Slots {
         }
     }
     slots
-}
-
-/// Returns the ids of an input by the definition of the key `effect`: its unmistakable words, unless another input has them.
-pub(crate) fn candidates(content: &Content) -> BTreeSet<String> {
-    let all = content.fields.iter().flat_map(|field| words(&field.value));
-    all.filter(|word| is_unmistakable(word) && !is_time(word))
-        .map(str::to_ascii_lowercase)
-        .collect()
 }
 
 pub(crate) fn has_digit(text: &str) -> bool {

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{Content, Field, Output};
+use retrial_history::{Content, Field};
 use retrial_plan::matches_pattern;
 
-use crate::ids::{Ids, Work, is_unmistakable};
+use crate::ids::{Work, is_unmistakable};
 
 /// Content without its layout: the value of each field. The elements of a list are sorted, and joined with [`LIST`].
 pub(crate) type Fields = BTreeMap<String, String>;
@@ -37,11 +37,15 @@ pub(crate) struct Item {
 /// A field, with the inputs that it names.
 type Named<'f> = (&'f Field, Vec<Work>);
 
-/// Returns the items of an output, without the fields of `mask`. With `is_whole` there is only one.
-pub(crate) fn items(output: &Output, ids: &Ids, is_whole: bool, mask: &[String]) -> Vec<Item> {
-    let find = |field: &Field| [ids.find(&field.name), ids.find(&field.value)].concat();
-    let mut all: Vec<Named<'_>> =
-        output.content.fields.iter().map(|field| (field, find(field))).collect();
+/// Returns the items of an output's content, without the fields of `mask`. With `is_whole` there is only one. `find` returns
+/// the inputs whose ids are in a field.
+pub(crate) fn items(
+    content: &Content,
+    find: &dyn Fn(&Field) -> Vec<Work>,
+    is_whole: bool,
+    mask: &[String],
+) -> Vec<Item> {
+    let mut all: Vec<Named<'_>> = content.fields.iter().map(|field| (field, find(field))).collect();
     // A header of a batch may have the id of any of its records.
     if all.iter().any(|(field, named)| !field.is_incidental && !named.is_empty()) {
         all.retain(|(field, _)| !field.is_incidental);
@@ -50,8 +54,7 @@ pub(crate) fn items(output: &Output, ids: &Ids, is_whole: bool, mask: &[String])
     let mut items = if is_whole { vec![item(&all, &[])] } else { split(&all, &[], 0) };
     let works: BTreeSet<_> =
         items.iter().flat_map(|item| &item.named).map(|(work, _)| *work).collect();
-    let headers = output
-        .content
+    let headers = content
         .fields
         .iter()
         .filter(|field| field.is_incidental && field.name.starts_with(Field::HEADERS));

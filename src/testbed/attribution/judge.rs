@@ -1,11 +1,11 @@
 //! Decides which owed output a write is. The rule:
 //!
-//! 1. An output *belongs* to each record whose id it contains. Without an id, it belongs to the one record that caused the
-//!    same content in the serial run, if there is one.
+//! 1. An output, or an element of a batch, *belongs* to each record whose id it contains. The contract lists the fields that have
+//!    those. Without an id, it belongs to the one record that caused the same content in the serial run or, for an entry that
+//!    is not from such a run, to the one whose whole value it has.
 //! 2. It *counts* as an output that this record owes if the two are equal, apart from what the contract masks. An entry of a
-//!    store counts only as long as it has that value. A hand-written entry has a pattern in place of content, and may name a
-//!    record in further ways, such as by its offset (`declared`). A running total that has redelivered records once more
-//!    counts twice (`repeats`).
+//!    store counts only as long as it has that value. A hand-written entry masks all that its pattern leaves open. A running
+//!    total that has redelivered records once more counts twice (`repeats`).
 //! 3. Otherwise it counts as an alternative, if the contract permits that one and a fault was injected in this round.
 //! 4. Nothing else counts. What belongs to no record is compared by its number or its final value (`totals`).
 //!
@@ -23,9 +23,9 @@ use retrial_history::{Change, Field, Medium, Output, Standing};
 use retrial_plan::{Alternative, Plan, ProducerPlan, longest_match};
 
 use crate::{
-    declared::{Problem, is_removal},
+    declared::{Declared, Problem, is_empty_batch, is_removal, only_column},
     ids::{self, Slots, Work},
-    items::{Fields, Item, is_masked, payload},
+    items::{Fields, Item, is_masked, items, payload, without_indices},
     ledger::{Assumption, Ledger, Origin, Write},
     repeats::repeated,
     serial::Class,
@@ -48,6 +48,8 @@ pub(crate) struct Reading {
     pub diverted: Vec<Work>,
     /// Why it cannot be judged.
     pub doubt: Option<String>,
+    /// The first hand-written entry that it matches without belonging to an input.
+    pub unattributed: Option<(usize, Problem)>,
 }
 
 /// The entries of a contract for which a write may count.
@@ -94,17 +96,54 @@ impl Judge<'_> {
             if !entry.is_match(output) || is_removal(output) {
                 continue;
             }
-            match entry.inputs(self.ledger, output) {
+            match self.inputs_of(entry, output) {
                 Ok(works) => reading.effects.extend(works.into_iter().map(|work| (work, effect))),
                 Err(Problem::NoId) if entry.has_own_ids || self.may_be_unowed(output) => {}
                 Err(problem) if entry.is_via => tracing::debug!(?problem, "not attributed"),
-                Err(problem) => _ = reading.doubt.get_or_insert(entry.explain(output, problem)),
+                Err(problem) => _ = reading.unattributed.get_or_insert((effect, problem)),
             }
         }
         if eligible >= Eligible::Caused {
             self.compare(write, eligible == Eligible::Alternatives, &mut reading);
         }
         reading
+    }
+
+    /// Returns the input of each item in the output of a hand-written entry. That has no content by which an input that is merely
+    /// mentioned could be told from the one that the work is for, so an item must have the ids of only one.
+    pub fn inputs_of(&self, entry: &Declared, output: &Output) -> Result<Vec<Work>, Problem> {
+        if output.content.is_truncated {
+            return Err(Problem::Truncated);
+        }
+        let (ids, scope) = (&self.ledger.ids, entry.scope(output).ok_or(Problem::NoId)?);
+        let has_long = scope.fields.iter().any(|field| !ids.find_in(field).is_empty());
+        let column = only_column(&scope).map(|fields| without_indices(&fields[0].name));
+        let find = |field: &Field| {
+            let is_id =
+                *field.name == *Field::PLACE || Some(without_indices(&field.name)) == column;
+            if has_long {
+                ids.find_in(field)
+            } else {
+                Vec::from_iter(ids.find_short(&field.value).filter(|_| is_id))
+            }
+        };
+        let items = items(&scope, &find, false, &[]);
+        if items.iter().any(|item| item.named.len() > 1) {
+            return Err(Problem::Ambiguous);
+        }
+        let mut works =
+            Vec::from_iter(items.iter().flat_map(|item| &item.named).map(|(work, _)| *work));
+        // A row has a serial key of its own, which equals a small id by chance.
+        if works.is_empty() && (entry.has_own_ids || output.medium != Medium::View) {
+            works.extend(self.ledger.copied_in(&scope));
+        }
+        if !works.is_empty() || is_empty_batch(&scope) {
+            Ok(works)
+        } else if scope.fields.iter().any(|field| ids.has_shared(&field.value)) {
+            Err(Problem::SharedId)
+        } else {
+            Err(Problem::NoId)
+        }
     }
 
     /// True if an output without an id can be that of a record which is not owed, such as a malformed one.
@@ -392,7 +431,7 @@ impl Judge<'_> {
         let caused = self.terms.destinations.get(&output.destination);
         let mut all = caused.map(|it| self.rejected_at(it, output)).unwrap_or_default();
         let entry = self.terms.declared.iter().rfind(|entry| entry.is_match(output));
-        for work in entry.and_then(|it| it.inputs(self.ledger, output).ok()).unwrap_or_default() {
+        for work in entry.and_then(|entry| self.inputs_of(entry, output).ok()).unwrap_or_default() {
             if all.iter().all(|(known, _)| *known != work) {
                 all.push((work, Vec::new()));
             }
@@ -401,7 +440,12 @@ impl Judge<'_> {
     }
 
     fn rejected_at(&self, destination: &Destination, output: &Output) -> Vec<(Work, Vec<usize>)> {
-        let items = crate::items::items(output, &self.ledger.ids, false, &destination.mask);
+        let items = items(
+            &output.content,
+            &|field| self.ledger.ids.find_in(field),
+            false,
+            &destination.mask,
+        );
         let all = items.iter().flat_map(|item| {
             let owners = match destination.entries {
                 Some(_) => item.named.clone(),

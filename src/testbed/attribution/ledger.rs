@@ -16,7 +16,7 @@ use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
-    ids::{Ids, Slots, Work, candidates, slots},
+    ids::{Ids, Slots, Work, slots},
     items::{Item, items, payload, without_indices},
 };
 
@@ -178,10 +178,12 @@ impl Write {
 
     /// Returns what exists because of it.
     pub fn items(&self, ids: &Ids, is_whole: bool, mask: &[String]) -> Vec<Item> {
+        let items =
+            |is_whole| items(&self.output.content, &|field| ids.find_in(field), is_whole, mask);
         match self.output.change {
-            Change::Append | Change::Set(_) => items(&self.output, ids, is_whole, mask),
+            Change::Append | Change::Set(_) => items(is_whole),
             _ if self.is_bare_removal() => {
-                let mut items = items(&self.output, ids, true, mask);
+                let mut items = items(true);
                 items[0].fields.insert(DELETED.to_owned(), true.to_string());
                 items
             }
@@ -245,16 +247,14 @@ impl Ledger {
         work
     }
 
-    /// Makes these words of an input's latest record its ids.
-    pub fn identify(&mut self, work: Work, slots: &[String]) {
+    /// Gives an input the ids that a contract lists for this sample, from its latest record.
+    pub fn identify(&mut self, work: Work, contract: &ContractPlan, sample: &str) {
         let input = &self.inputs[work];
-        let words = input.repetitions.last().unwrap_or(input.slots());
-        slots.iter().filter_map(|slot| words.get(slot)).for_each(|id| self.ids.add(id, work));
-    }
-
-    /// Gives an input the ids by which hand-written effects find it.
-    pub fn identify_for_effects(&mut self, work: Work) {
-        candidates(&self.inputs[work].content).iter().for_each(|id| self.ids.add(id, work));
+        let word = |slot| input.repetitions.last().unwrap_or(input.slots()).get(slot);
+        let [long, short] = [&contract.ids, &contract.short_ids]
+            .map(|ids| ids.get(sample).into_iter().flatten().filter_map(word));
+        long.for_each(|id| self.ids.add(id, work));
+        short.for_each(|id| self.ids.add_short(id, work));
     }
 
     pub fn is_waived(&self, work: Work) -> bool {
@@ -262,6 +262,11 @@ impl Ledger {
     }
 
     pub fn add_receipt(&mut self, work: Work, machine: &NodeName, delivery: &Delivery) {
+        // A pattern may leave out the topic, or the partition too: see [`Field::PLACE`].
+        let place = format!("{}@{}", delivery.partition, delivery.offset);
+        for start in [Some(0), place.rfind('-'), place.rfind('@')].into_iter().flatten() {
+            self.ids.add_short(&place[start..], work);
+        }
         let receipts = &mut self.inputs[work].receipts;
         for earlier in &mut *receipts {
             earlier.is_open &= earlier.machine != *machine || earlier.delivery != *delivery;

@@ -19,7 +19,7 @@
 //! | `propose` | the proposed contract, with its masks, waivers and alternatives |
 //! | `terms` | what each record owes under a contract |
 //! | `judge` | which of those outputs a write is |
-//! | `declared` | the inputs that the output of a hand-written entry names, and the ids that programs declare |
+//! | `declared` | the hand-written entries, and the ids that programs declare |
 //! | `repeats` | recognizes a running total that has counted a redelivered record again |
 //! | `turns` | finds the record for which a wrong running total was written |
 //! | `totals` | compares the outputs that belong to no single record |
@@ -44,7 +44,7 @@ mod totals;
 mod turns;
 
 pub use fold::{Attribution, Derived};
-pub use propose::{Inconclusive, Proposal, hint, propose};
+pub use propose::{Inconclusive, PlantedIds, Proposal, hint, propose};
 pub use serial::SerialRun;
 pub use terms::Terms;
 pub use totals::FinalLogs;

@@ -28,7 +28,7 @@ pub(crate) enum Class {
 }
 
 /// Returns the number of inputs and of samples of a simulated producer or a caller.
-fn sizes(plan: &Plan, source: &str) -> Option<(u64, u64)> {
+pub(crate) fn sizes(plan: &Plan, source: &str) -> Option<(u64, u64)> {
     let producer = plan.producers.get(source).filter(|producer| !producer.is_program());
     let producer =
         producer.map(|producer| (producer.records, producer.samples.len().max(1) as u64));
@@ -236,7 +236,7 @@ impl SerialRun {
         self.samples = self.classes.iter().map(|class| class.sample(plan)).collect();
         self.ledger.ids = Ids::default();
         for (work, sample) in self.samples.iter().enumerate() {
-            self.ledger.identify(work, contract.ids.get(sample).map_or(&[], Vec::as_slice));
+            self.ledger.identify(work, contract, sample);
         }
     }
 

@@ -123,9 +123,21 @@ impl Terms {
         Terms { setup: Arc::new(setup), ..Terms::default() }
     }
 
-    /// Returns the terms of a group, a caller or an input that has only hand-written entries.
-    pub(crate) fn hand_written(plan: &Plan, name: &str) -> Self {
-        let mut terms = Terms { declared: Declared::all(plan, name), ..Terms::default() };
+    /// Returns the terms of a group, a caller or an input that has only hand-written entries. `ids` returns a contract
+    /// that lists those of its samples.
+    pub(crate) fn hand_written(
+        plan: &Plan,
+        name: &str,
+        ids: impl FnOnce() -> ContractPlan,
+    ) -> Self {
+        let declared = Declared::all(plan, name);
+        let contract = if declared.iter().all(|entry| entry.has_own_ids) {
+            ContractPlan::default()
+        } else {
+            ids()
+        };
+        let setup = Arc::new(ContractSetup { contract, ..ContractSetup::default() });
+        let mut terms = Terms { declared, setup, ..Terms::default() };
         terms.number_effects();
         terms
     }

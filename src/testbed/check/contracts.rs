@@ -77,7 +77,11 @@ pub(crate) fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, Check
         .iter()
         .filter(|(_, caller)| caller.response_id.is_none() && !caller.effect.is_empty());
     for name in groups.map(|(name, _)| name).chain(callers.map(|(name, _)| name)) {
-        changed.contract.entry(name.clone()).or_default();
+        let contract = changed.contract.entry(name.clone()).or_default();
+        // A proposal has ids of its own.
+        if contract.has_only_ids() {
+            *contract = ContractPlan::default();
+        }
     }
     let plan = &changed.clone();
     let all = plan.groups.keys().chain(plan.callers.keys());

@@ -288,18 +288,18 @@ pub struct GroupPlan {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hostname: Option<String>,
     /// A hand-written entry of the group's contract: every record owes this effect once. `retrial check` judges the
-    /// other outputs too, and `retrial run` if the scenario has [contract.NAME]. It is a printed line, { line = "charged {record}" }; an
+    /// other outputs too, and `retrial run` if the scenario has a [contract.NAME] that does not merely list ids.
+    /// It is a printed line, { line = "charged {record}" }; an
     /// output record, { topic = "invoices" }; an HTTP call, { call = "POST http://payments/charges" }; or a row in a
     /// database, { rows = "select order_id from invoices", in = "db" }.
     /// If several effects are listed, a record needs all of them, or any one that has alternative = true. A record
     /// that the program forwards to a topic it also consumes, such as a retry topic, still counts as the same unit of
     /// work.
     ///
-    /// An effect belongs to the records whose ids it contains, anywhere. An id is a word of a record's key, value or
-    /// headers that no other record has, and that has letters and digits, like order-3 or {uuid}, or at least eight
-    /// digits, like {id}. A shorter id, such as 3, counts if it is all that the pattern, the query or the body has, if it is in
-    /// the field that the key `id` names, or if the effect has the record's whole value. A pattern may also give the
-    /// record's coordinates (orders-0@17). A tombstone is known by its key.
+    /// Like any output, it belongs to the record whose id it contains, and a batch counts as its elements. The ids are those
+    /// that the templates of a simulated producer plant. For the records of a real producer, list them in the contract:
+    /// ids."topic orders" = ["value.id"]. A record's coordinates (orders-0@17) count like one of its `short-ids`, and a copy
+    /// of its whole value needs no id.
     ///
     /// The verdicts are unknown if an effect has no id or can be read in several ways, if two effects of one delivery
     /// carry different parts of the record, or if the placeholders of a line match other words than in the first line.

@@ -19,8 +19,13 @@ pub struct ContractPlan {
     /// The fields of each sample that identify a record. An output that contains one of their values belongs to that
     /// record. A sample is named after its producer or caller, with #2 for the second of its `samples`. The records of a
     /// real producer are one sample, named like "topic orders". "value.text#3" is the third word of that field.
+    /// For a simulated producer or a caller, the default is the fields into which its templates put an id such as order-{i}.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub ids: IndexMap<String, Vec<String>>,
+    /// Like `ids`, for values that a program may also write by chance, such as 3. One counts only in an `effect`, and only
+    /// where that says the id is: as the whole of {record}, of the only column or field, or of the field that its `id` names.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub short_ids: IndexMap<String, Vec<String>>,
     /// For a topic that a real program writes, the field whose value decides what a record causes, such as the type of an event.
     /// Each value is then a sample, named like "topic orders with value.type=refund".
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
@@ -194,6 +199,13 @@ impl ContractPlan {
         }
     }
 
+    /// True if it lists ids, and says nothing else.
+    pub fn has_only_ids(&self) -> bool {
+        let (ids, short_ids) = (self.ids.clone(), self.short_ids.clone());
+        ids.len() + short_ids.len() > 0
+            && *self == ContractPlan { ids, short_ids, ..ContractPlan::default() }
+    }
+
     /// True if it has been saved, and so is not proposed again.
     pub fn is_saved(&self) -> bool {
         !self.causes.is_empty() && !self.is_outdated
@@ -291,12 +303,12 @@ impl ProducerPlan {
 
 impl Plan {
     /// True if this is a group of real programs or a caller whose outputs are compared with serial runs. Hand-written effects
-    /// are its whole contract, unless it has a table under `[contract]` too.
+    /// are its whole contract, unless it has a table under `[contract]` that does not merely list ids.
     pub fn has_contract(&self, name: &str) -> bool {
         let group = self.groups.get(name).filter(|it| it.is_program()).map(|it| &it.effect);
         let caller = self.callers.get(name).filter(|it| it.response_id.is_none());
         let Some(effects) = group.or(caller.map(|it| &it.effect)) else { return false };
-        match self.contract.get(name) {
+        match self.contract.get(name).filter(|contract| !contract.has_only_ids()) {
             Some(contract) => !contract.waive.contains_key("*") || !contract.require.is_empty(),
             None => effects.is_empty(),
         }

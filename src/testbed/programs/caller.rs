@@ -9,7 +9,7 @@ use retrial_history::{
 };
 use retrial_machines::{Exit, Program, sample, with_host_names};
 use retrial_plan::{CallerPlan, Irregularity, ServiceCall, TextTemplate};
-use retrial_sinks::{Context, MAX_HEADERS, chunked};
+use retrial_sinks::{Context, Decoder, MAX_HEADERS, SharedSchemas, chunked};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -27,6 +27,41 @@ struct Caller {
     next: Lock<u64>,
     /// Whether the latest request of each unfinished story was accepted, by its number.
     accepted: Lock<BTreeMap<u64, bool>>,
+}
+
+/// One request of a caller, as its templates give it.
+pub struct PlannedRequest {
+    call: ServiceCall,
+    headers: Vec<(String, String)>,
+    body: String,
+}
+
+impl PlannedRequest {
+    /// Renders the request with this number of a validated caller. `now` is in milliseconds since the Unix epoch.
+    pub fn new(name: &str, plan: &CallerPlan, number: u64, now: i64) -> Self {
+        let render = |template: &TextTemplate| {
+            retrial_payloads::render(name, number, now, template, &plan.samples)
+        };
+        PlannedRequest {
+            call: render(&plan.call).parse().expect("the plan was checked"),
+            headers: plan
+                .headers
+                .iter()
+                .map(|(name, value)| (name.clone(), render(value)))
+                .collect(),
+            body: plan.body.as_ref().map(render).unwrap_or_default(),
+        }
+    }
+
+    /// Returns it as the input of a program.
+    pub fn content(&self, schemas: &SharedSchemas) -> Content {
+        let mut decoder = Decoder::with_schemas(schemas.clone());
+        decoder.request(&self.call.path, &self.headers, self.body.as_bytes());
+        for (name, value) in &self.headers {
+            decoder.header(&name.to_lowercase(), value.as_bytes());
+        }
+        decoder.finish()
+    }
 }
 
 /// Installs every caller of the plan on its machine, without starting it.
@@ -122,22 +157,23 @@ impl Caller {
 
     /// Makes one request. If it `is_wanted`, sends it until it succeeds or may not be retried. Returns true if it is accepted.
     async fn request(&self, env: &Env, number: u64, is_wanted: bool) -> bool {
-        let CallerPlan { call, body, headers, timeout, retries, backoff, response_id, .. } =
-            &self.plan;
-        let now = env.clock.wall_time().0;
-        let render = |template: &TextTemplate| {
-            retrial_payloads::render(&self.name, number, now, template, &self.plan.samples)
+        let CallerPlan { headers, timeout, retries, backoff, response_id, .. } = &self.plan;
+        let request = PlannedRequest::new(&self.name, &self.plan, number, env.clock.wall_time().0);
+        let input = Input {
+            source: Source::Request(number),
+            content: request.content(&self.context.schemas),
         };
-        let ServiceCall { method, service, port, path } =
-            render(call).parse().expect("the plan was checked");
-        let body = body.as_ref().map(render).unwrap_or_default();
+        self.record(ProgramEvent::Input(Arc::new(input)));
+        let PlannedRequest {
+            call: ServiceCall { method, service, port, path },
+            headers: given,
+            body,
+        } = request;
         let mut all = vec![("Host", format!("{service}:{port}")), ("Connection", "close".into())];
         all.push(("Content-Length", body.len().to_string()));
         all.extend((!body.is_empty()).then(|| ("Content-Type", "application/json".into())));
         all.retain(|(name, _)| !headers.keys().any(|given| given.eq_ignore_ascii_case(name)));
-        let given: Vec<_> = headers.iter().map(|(name, it)| (name.clone(), render(it))).collect();
         all.extend(given.iter().map(|(name, value)| (name.as_str(), value.clone())));
-        self.record_request(number, &path, &given, &body);
         let head: String = all.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
         let message = format!("{method} {path} HTTP/1.1\r\n{head}\r\n{body}");
         let address = Address::new(service, port);
@@ -172,16 +208,6 @@ impl Caller {
             env.clock.sleep_until(env.clock.now() + backoff.0).await;
         }
         false
-    }
-
-    fn record_request(&self, number: u64, target: &str, headers: &[(String, String)], body: &str) {
-        let mut decoder = self.context.decoder();
-        decoder.request(target, headers, body.as_bytes());
-        for (name, value) in headers {
-            decoder.header(&name.to_lowercase(), value.as_bytes());
-        }
-        let input = Input { source: Source::Request(number), content: decoder.finish() };
-        self.record(ProgramEvent::Input(Arc::new(input)));
     }
 
     /// Records the id in the response that has accepted a request, or why it has none.

@@ -33,7 +33,7 @@ mod set;
 mod state;
 mod trust;
 
-pub use caller::add_callers;
+pub use caller::{PlannedRequest, add_callers};
 pub use handshake::{Handshake, Protocol};
 pub use inspection::{Inspected, Inspection, Inspector, is_request};
 pub use probe::{Observations, Probe, Probes, Target, TimedWait, is_kafka_port};

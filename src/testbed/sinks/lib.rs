@@ -50,6 +50,7 @@ mod stdout;
 mod topic;
 mod view;
 
+pub use content::Decoder;
 pub use context::Context;
 pub use copies::copy_commands;
 pub use dialogue::Dialogue;

@@ -18,7 +18,8 @@ pub struct Decoded {
 }
 
 impl SharedSchemas {
-    pub(crate) fn new(plan: &Plan) -> Self {
+    /// Returns those that a validated plan begins with.
+    pub fn new(plan: &Plan) -> Self {
         let schemas = Schemas::new(plan).expect("the plan's schemas are checked");
         SharedSchemas(Arc::new(Lock::new(schemas)))
     }

@@ -10,6 +10,7 @@ use super::pipeline::Provenance;
 use super::subject::{Derived, Role, Subject, processed};
 use crate::{
     declared::is_removal,
+    ids::{is_time, is_unmistakable},
     judge::Eligible,
     ledger::{Credit, Origin},
     serial::Class,
@@ -177,7 +178,7 @@ impl Subject {
         // A program with one topic may be producing its own input.
         if works.is_empty() && !self.terms.has_serial_run && self.reads.len() > 1 {
             self.doubt(&format!(
-                "`{}`, which it sent to {} and reads itself, has no id of a record. Put {{uuid}} or {{id}} into the records",
+                "`{}`, which it sent to {} and reads itself, has no id of a record. Put {{uuid}} or {{id}} into the records, or list their `ids` in the contract",
                 output.content, output.destination
             ));
         }
@@ -199,11 +200,14 @@ impl Subject {
     /// Adds an input that is known only by its id, and attributes the earlier writes that have it. Returns false if the id
     /// is not new.
     pub(super) fn declare(&mut self, origin: Origin, event: &Event, field: &str, id: &str) -> bool {
-        if self.ledger.columns.values().any(|it| it.contains_key(id)) {
+        if self.ledger.ids.find_short(id).is_some() {
             return false;
         }
         let work = self.ledger.add_input(origin, event.id, &Content::of([(field, id)]));
-        self.identify(work);
+        self.ledger.ids.add_short(id, work);
+        if is_unmistakable(id) && !is_time(id) {
+            self.ledger.ids.add(id, work);
+        }
         let start = crate::ids::words(id)
             .flat_map(|it| it.split('-'))
             .max_by_key(|it| (crate::ids::has_digit(it), it.len()));

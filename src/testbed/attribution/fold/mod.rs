@@ -1,5 +1,6 @@
 //! Applies the rule to each event of a history, and returns the events that follow from it.
 
+mod doubts;
 mod inputs;
 mod outputs;
 mod pipeline;

@@ -147,6 +147,9 @@ impl Subject {
             }
             reading.differing.extend(difference.map(|how| (receipts[0].0, how)));
         }
+        if let Some((effect, problem)) = reading.unattributed.filter(|_| !self.is_uncertain) {
+            self.doubt(&self.explain(effect, &output, problem));
+        }
         if let Some(reason) = &reading.doubt {
             self.doubt(reason);
         }

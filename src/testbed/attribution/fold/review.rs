@@ -171,11 +171,13 @@ inputs[diverted], inputs[other]))
             let unmatched = near_miss(effect).filter(|_| is_unmatched);
             unmatched
                 .map(|it| format!("nothing matches the effect {} whole, and {it}", effect.name))
-                .or_else(|| effect.review(ledger, index))
+                .or_else(|| self.doubtful_output(index))
         });
         let undeclared = ledger.writes.iter().map(|it| &it.output).find(|output| {
             let is_unknown = |(_, entry): (_, &Declared)| {
-                entry.has_own_ids && entry.is_match(output) && entry.inputs(ledger, output).is_err()
+                entry.has_own_ids
+                    && entry.is_match(output)
+                    && self.judge().inputs_of(entry, output).is_err()
             };
             !is_removal(output) && self.finals().any(is_unknown)
         });
@@ -195,7 +197,7 @@ inputs[diverted], inputs[other]))
                     _ => accepted.review_declarations(all),
                 }
             }
-            Role::Answered(_) => self.terms.declared.iter().find_map(|it| it.reused_id(ledger)),
+            Role::Answered(_) => self.terms.declared.iter().find_map(|entry| self.reused_id(entry)),
             Role::Group(_) | Role::Caller => None,
         };
         if let Some(reason) = of_ids.or(of_effects).or_else(|| self.never_reached()) {

@@ -92,21 +92,17 @@ impl Subject {
 
     /// Gives a new input its ids.
     pub(super) fn identify(&mut self, work: Work) {
-        if self.terms.has_serial_run {
-            let (all, topic) = (&self.terms.setup.contract.ids, self.ledger.inputs[work].topic());
-            // An alternative of another service may be of a class that no serial run has.
-            let of_topic = || {
-                all.iter().find_map(|(sample, ids)| {
-                    (*topic_of(sample.strip_prefix("topic ")?) == **topic?).then_some(ids)
-                })
-            };
-            let ids = all
-                .get(&self.judge().class(work).sample(&self.plan))
-                .or_else(|| of_topic().filter(|_| self.ledger.is_waived(work)));
-            self.ledger.identify(work, ids.map_or(&[], Vec::as_slice));
-        } else {
-            self.ledger.identify_for_effects(work);
-        }
+        let (contract, topic) = (&self.terms.setup.contract, self.ledger.inputs[work].topic());
+        let own = self.judge().class(work).sample(&self.plan);
+        // An alternative of another service may be of a class that no serial run has.
+        let is_unlisted = self.ledger.is_waived(work) && !contract.ids.contains_key(&own);
+        let of_topic = topic.filter(|_| is_unlisted).and_then(|topic| {
+            contract
+                .ids
+                .keys()
+                .find(|sample| sample.strip_prefix("topic ").map(topic_of) == Some(topic))
+        });
+        self.ledger.identify(work, contract, of_topic.unwrap_or(&own));
     }
 
     pub(super) fn emit(

@@ -1,6 +1,7 @@
 //! Passes each event to the groups, callers and inputs of a plan.
 
 use std::{
+    cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -13,7 +14,9 @@ use retrial_plan::{EventName, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::subject::{Derived, Role, Subject};
-use crate::{declared::Declared, ledger::Origin, terms::Terms, totals::FinalLogs};
+use crate::{
+    declared::Declared, ledger::Origin, propose::PlantedIds, terms::Terms, totals::FinalLogs,
+};
 
 /// The attribution of one trial.
 pub struct Attribution {
@@ -25,12 +28,18 @@ pub struct Attribution {
 }
 
 impl Attribution {
-    /// Starts the fold for a plan. `terms` has those of its groups and callers that have serial runs.
-    pub fn new(plan: &Arc<Plan>, terms: &BTreeMap<String, Arc<Terms>>) -> Self {
-        let mut subjects = Vec::new();
+    /// Starts the fold for a plan. `terms` has those of its groups and callers that have serial runs. The others need `planted`.
+    pub fn new(
+        plan: &Arc<Plan>,
+        terms: &BTreeMap<String, Arc<Terms>>,
+        planted: impl FnOnce() -> PlantedIds,
+    ) -> Self {
+        let (mut subjects, planted) = (Vec::new(), LazyCell::new(planted));
         let subject = |name: &str, role| {
             let own = terms.get(name).filter(|terms| terms.setup.problem.is_none()).cloned();
-            let terms = own.unwrap_or_else(|| Arc::new(Terms::hand_written(plan, name)));
+            let terms = own.unwrap_or_else(|| {
+                Arc::new(Terms::hand_written(plan, name, || planted.contract(plan, name)))
+            });
             Subject::new(plan, name, role, terms)
         };
         for (name, group) in plan.groups.iter().filter(|(_, it)| it.is_program()) {

@@ -7,6 +7,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `hints` | what names suggest: lookups, telemetry, logs, caches and rejections |
+//! | `ids` | the fields that identify a record |
 //! | `merged` | the topics whose updates a stream processor merges |
 //! | `splits` | the fields by which the records of another service may differ in kind |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
@@ -15,12 +16,13 @@
 
 mod additions;
 mod hints;
+mod ids;
 mod merged;
 mod outputs;
 mod splits;
 mod templates;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
 use retrial_history::Medium;
@@ -28,12 +30,15 @@ use retrial_plan::{
     CausedOutput, ContractPlan, Level, Plan, longest_match, matches_masked, matches_pattern,
 };
 
-pub(crate) use self::additions::{Additions, mask_line};
-pub use self::hints::hint;
 use self::outputs::{IS_NOT_GENERATED, Obstacle, Runs};
+pub(crate) use self::{
+    additions::{Additions, mask_line},
+    ids::ids_line,
+};
+pub use self::{hints::hint, ids::PlantedIds};
 use crate::{
-    ids::{is_time, is_unmistakable},
-    serial::{Class, SerialRun},
+    declared::Declared,
+    serial::SerialRun,
     template::{Known, has_mask, read_value},
     terms::Destination,
 };
@@ -63,20 +68,21 @@ pub struct Inconclusive {
 pub fn propose(
     plan: &Plan,
     name: &str,
+    planted: &PlantedIds,
     runs: &mut [SerialRun; 2],
     backlog: impl Fn() -> SerialRun,
 ) -> Proposal {
     let irregular = |proposal: &Proposal| {
         proposal.contract.untested.values().filter(|why| *why == IS_NOT_GENERATED).count()
     };
-    let mut best = propose_split(plan, name, IndexMap::new(), runs, &backlog);
+    let mut best = propose_split(plan, name, planted, IndexMap::new(), runs, &backlog);
     for (topic, field) in splits::candidates(runs) {
         if irregular(&best) > 0 {
             let mut split = best.contract.split.clone();
             split.insert(topic, field);
             best = std::cmp::min_by_key(
                 best,
-                propose_split(plan, name, split, runs, &backlog),
+                propose_split(plan, name, planted, split, runs, &backlog),
                 irregular,
             );
         }
@@ -88,6 +94,7 @@ pub fn propose(
 fn propose_split(
     plan: &Plan,
     name: &str,
+    planted: &PlantedIds,
     split: IndexMap<String, String>,
     runs: &mut [SerialRun; 2],
     backlog: &dyn Fn() -> SerialRun,
@@ -95,7 +102,7 @@ fn propose_split(
     let given = plan.contract.get(name).cloned().unwrap_or_default();
     let mut contract = ContractPlan { split, ..given.without_proposal() };
     runs.iter_mut().for_each(|run| run.identify(plan, &contract));
-    contract.ids = ids(runs);
+    planted.add_to(&mut contract, runs, &Declared::all(plan, name));
     runs.iter_mut().for_each(|run| run.identify(plan, &contract));
     let identified = contract.clone();
     let backlog = std::cell::LazyCell::new(move || {
@@ -236,45 +243,4 @@ fn keep_masks(new: &mut CausedOutput, outdated: &[CausedOutput]) {
             value.clone_from(mask);
         }
     }
-}
-
-/// Returns the fields of each sample whose words no two inputs share, and that a program would not write by chance.
-///
-/// A generated input is the same in both runs except for its times, so these are the ids that its template plants.
-fn ids(runs: &[SerialRun; 2]) -> IndexMap<String, Vec<String>> {
-    let mut is_id: BTreeMap<&String, BTreeMap<&String, bool>> = BTreeMap::new();
-    let mut first_words = BTreeMap::new();
-    for run in runs {
-        let mut owners = BTreeMap::new();
-        for (work, input) in run.ledger.inputs.iter().enumerate() {
-            for word in input.slots().values().filter(|word| is_unmistakable(word)) {
-                let owner = owners.entry(word).or_insert(Some(work));
-                // A reply of another service has the id of the input that has led to it.
-                let is_reply = |first: usize| {
-                    matches!(run.classes[work], Class::Other(_))
-                        && run.ledger.inputs[first].topic() != input.topic()
-                };
-                *owner = owner.filter(|owner| *owner == work || is_reply(*owner));
-            }
-        }
-        for (work, input) in run.ledger.inputs.iter().enumerate() {
-            let (class, sample) = (&run.classes[work], &run.samples[work]);
-            for (slot, word) in input.slots() {
-                let is_planted = match class {
-                    Class::Generated(..) => {
-                        *first_words.entry((class, slot)).or_insert(word) == word
-                    }
-                    _ => !is_time(word),
-                };
-                let is_unique = owners.get(word) == Some(&Some(work));
-                *is_id.entry(sample).or_default().entry(slot).or_insert(true) &=
-                    is_planted && is_unique;
-            }
-        }
-    }
-    let samples = is_id.into_iter().map(|(sample, slots)| {
-        let slots = slots.into_iter().filter(|(_, is_id)| *is_id).map(|(slot, _)| slot.clone());
-        (sample.clone(), slots.collect::<Vec<_>>())
-    });
-    samples.filter(|(_, slots)| !slots.is_empty()).collect()
 }

@@ -14,11 +14,7 @@ use retrial_plan::{ContractPlan, EventName, Irregularity, Plan};
 use retrial_scenario::{Scenario, contracts};
 use retrial_types::{Offset, TopicPartition};
 
-use crate::{
-    Attribution, FinalLogs, Proposal, SerialRun, Terms,
-    ids::{Ids, candidates},
-    propose,
-};
+use crate::{Attribution, FinalLogs, PlantedIds, Proposal, SerialRun, Terms, ids::Ids, propose};
 
 fn plan(keys: &str) -> Arc<Plan> {
     let text = format!(
@@ -36,6 +32,17 @@ fn content(text: &str) -> Content {
         (field.name, field.is_incidental) = (field.name.replace('!', "headers.").into(), true);
     }
     content
+}
+
+fn order(number: u64) -> Content {
+    content(&format!(
+        "key=key-{} value.id=order-{number} value.n={number} value.sku=lamp",
+        number % 2
+    ))
+}
+
+fn planted(plan: &Plan) -> PlantedIds {
+    PlantedIds::new(plan, |_, number, _| order(number))
 }
 
 /// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `fault` is a fault, and
@@ -56,7 +63,8 @@ fn history(plan: &Plan, steps: &str) -> History {
                 TrialEvent::Milestone { name: EventName::Quiescent }.into(),
             );
         } else if let Ok(number) = head.parse::<u64>() {
-            let record = RecordId { producer: "shop".into(), number, attempt: 1 };
+            let producer = if rest == "foreign" { "web" } else { "shop" };
+            let record = RecordId { producer: producer.into(), number, attempt: 1 };
             if rest == "malformed" {
                 let waived = ProgramEvent::Waived {
                     record: record.clone(),
@@ -70,11 +78,7 @@ fn history(plan: &Plan, steps: &str) -> History {
                 offset: Offset(number as i64),
                 record,
             });
-            let mut content = content(&format!(
-                "key=key-{} value.id=order-{number} value.n={number} value.sku=lamp",
-                number % 2
-            ));
-            content.fields.truncate(if rest == "tombstone" { 1 } else { usize::MAX });
+            let content = order(number);
             history.append(
                 by.clone(),
                 None,
@@ -137,7 +141,7 @@ fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: 
 
 fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposal {
     let mut runs = [run(plan, program, &[0, 1, 2, 3], 100), run(plan, program, &[1, 3, 0, 2], 200)];
-    propose(plan, "billing", &mut runs, || run(plan, program, &[0, 1, 2, 3], 300))
+    propose(plan, "billing", &planted(plan), &mut runs, || run(plan, program, &[0, 1, 2, 3], 300))
 }
 
 /// Returns a plan that is loaded from a file with this contract.
@@ -173,6 +177,7 @@ fn fold(plan: &Arc<Plan>, terms: Option<&Arc<Terms>>, steps: &str) -> Vec<Progra
     let mut attribution = Attribution::new(
         plan,
         &terms.map(|it| ("billing".into(), Arc::clone(it))).into_iter().collect(),
+        || planted(plan),
     );
     let derived: Vec<_> =
         history(plan, steps).events.iter().flat_map(|it| attribution.apply(it)).collect();
@@ -224,20 +229,27 @@ const CHARGE: Program = |i, now| format!("POST value.id=order-{i} value.state=pa
 #[test]
 fn an_id_is_matched_whole_and_only_while_one_input_has_it() {
     let mut ids = Ids::default();
-    let inputs = [
-        "a=order-1 b=customer-7 c=v1 d=2026-01-01T00:00:01.500Z e=1767225601500",
-        "a=order-12 b=customer-7 c=123456789",
-    ];
-    for (work, text) in inputs.iter().enumerate() {
-        candidates(&content(text)).iter().for_each(|id| ids.add(id, work));
+    for (id, work) in
+        [("order-1", 0), ("customer-7", 0), ("order-12", 1), ("customer-7", 1), ("123456789", 1)]
+    {
+        ids.add(id, work);
     }
     assert_eq!(ids.find("ORDER-12/invoice-order-1.pdf INV123456789"), [1, 0, 1]);
-    assert!(
-        ids.find(
-            "order-123 reorder-1 customer-7 v1 2026-01-01T00:00:01.500Z 1767225601500 é1234567890"
-        )
-        .is_empty()
-    );
+    assert!(ids.find("order-123 reorder-1 customer-7 é1234567890").is_empty());
+}
+
+#[test]
+fn a_planted_id_differs_between_records_and_does_not_depend_on_the_time() {
+    let plan = plan("");
+    let planted = PlantedIds::new(&plan, |_, i, now| {
+        content(&format!(
+            "id=order-{i} n={i} user=user-{} sku=sku-77 trace=t{now}-{i} text=for~cart-{i}",
+            i % 3
+        ))
+    });
+    let ContractPlan { ids, short_ids, .. } = planted.contract(&plan, "billing");
+    assert_eq!(ids["shop"], ["id", "text#2"]);
+    assert_eq!(short_ids["shop"], ["n"]);
 }
 
 #[test]
@@ -456,7 +468,9 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
         plan.producers["shop"].records = 20;
         let mut runs = [100, 200].map(|clock| run(&plan, program, &all, clock));
         let Proposal { contract, .. } =
-            propose(&plan, "billing", &mut runs, || run(&plan, program, &all, 300));
+            propose(&plan, "billing", &planted(&plan), &mut runs, || {
+                run(&plan, program, &all, 300)
+            });
         let terms = Terms::new(&plan, "billing", contract, &mut runs[0]);
         terms.setup.untested.iter().map(|question| question.answer.clone()).collect::<String>()
     };
@@ -648,7 +662,13 @@ fn a_declared_effect_is_attributed_or_unknown() {
         ("", "w {record}=3", "3"),
         ("", "w {offset}=-0@2", "2"),
         ("", "w ids=[]", ""),
-        ("", "5 tombstone; w {record}=key-1", "5"),
+        ("", "w {record}=orders-0@2", "2"),
+        ("", "w {record}=3 {offset}=@2", "?"),
+        ("", "w ids[0]=3 ids[1]=1", "3 1"),
+        ("", "w key=order-3 value=1", "3"),
+        ("", "w {record}[0]=order-3 {record}[1]=order-3", "3 3"),
+        ("", "w lines[0].id=order-3 lines[1].id=order-3", "3 3 ?"),
+        (", id = 'typo'", "w id=order-3", "?"),
         (", id = 'order_no'", "w cents=1 orderNo=3", "3"),
         ("", "w cents=1 orderNo=3", "?"),
         ("", "w customer=key-1", "?"),
@@ -669,6 +689,37 @@ fn a_declared_effect_is_attributed_or_unknown() {
             });
         assert_eq!(found.collect::<Vec<_>>().join(" "), expected, "{steps}");
     }
+}
+
+#[test]
+fn the_record_of_a_real_producer_has_only_the_ids_that_the_contract_lists() {
+    let outcome = |lines: &str, write: &str| {
+        let plan = plan(&format!("effect = {{ line = '{{record}}' }}\n{lines}"));
+        assert!(!plan.has_contract("billing"));
+        let events = fold(&plan, None, &format!("5 foreign; 7 foreign; {write}"));
+        String::from_iter(events.into_iter().filter_map(|event| match event {
+            ProgramEvent::Observed { of, .. } => Some(of.offset.to_string()),
+            ProgramEvent::Uncertain { reason, .. } => Some(reason.to_string()),
+            _ => None,
+        }))
+    };
+    for (write, line) in [
+        ("w customer=key-1 id=order-7", r#"ids."topic orders" = ["value.id"]"#),
+        ("w {record}=7", r#"short-ids."topic orders" = ["value.n"]"#),
+    ] {
+        assert!(outcome("", write).ends_with(&format!(" {line}")), "{}", outcome("", write));
+        assert_eq!(outcome(&format!("[contract.billing]\n{line}"), write), "7");
+    }
+}
+
+#[test]
+fn a_contract_with_an_effect_lists_short_ids() {
+    let short_ids = |keys| Vec::from_iter(proposal(&plan(keys), CHARGE).contract.short_ids);
+    assert_eq!(short_ids(""), []);
+    assert_eq!(
+        short_ids("effect = { line = '{record}' }"),
+        [("shop".into(), vec!["value.n".into()])]
+    );
 }
 
 #[test]

@@ -3,7 +3,9 @@
 
 use proptest::prelude::*;
 
-use super::judge_with;
+use retrial_history::ProgramEvent;
+
+use super::{fold, judge_with, plan};
 
 const RECORDS: u64 = 4;
 
@@ -92,6 +94,26 @@ fn damage() -> impl Strategy<Value = Damage> {
 }
 
 proptest! {
+    #[test]
+    fn a_hand_written_entry_counts_each_element_for_its_own_record(
+        batches in prop::collection::vec(prop::sample::subsequence(Vec::from_iter(0..RECORDS), 1..4).prop_shuffle(), 0..6),
+        (prefix, id) in prop::sample::select(&[("order-", ""), ("", ", id = 'order'")][..]),
+        cents in 0..RECORDS,
+    ) {
+        let element = |(index, record)| format!(" rows[{index}].order={prefix}{record} rows[{index}].cents={cents}");
+        let writes = batches.iter().map(|batch| format!("POST size={}{};", batch.len(), String::from_iter(batch.iter().enumerate().map(element))));
+        let plan = plan(&format!("effect = {{ line = '{{record}}'{id} }}"));
+        let mut counted = Vec::new();
+        for event in fold(&plan, None, &format!("0;1;2;3;{}", String::from_iter(writes))) {
+            match event {
+                ProgramEvent::Observed { of, .. } => counted.push(of.offset.0 as u64),
+                ProgramEvent::Uncertain { reason, .. } => prop_assert!(false, "{}", reason),
+                _ => {}
+            }
+        }
+        prop_assert_eq!(counted, batches.concat());
+    }
+
     #[test]
     fn damage_changes_the_verdict_unless_the_contract_permits_it(
         kinds in prop::collection::vec(any::<(bool, bool)>(), 1..4),

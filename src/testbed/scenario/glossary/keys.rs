@@ -48,8 +48,7 @@ const INLINE: [(&str, &str, &str, &str); 14] = [
         ROWS,
         "A query whose result has one row for each time that a record was processed. Its columns must identify the \
          record. A row counts from its commit, and only if it still exists at the end. Rows from before the programs \
-         started are ignored. The rows of one transaction have no order. Beside other columns, a number in the column \
-         `id` is taken for a serial key and ignored, unless id = \"id\" says that it is the record's.",
+         started are ignored. The rows of one transaction have no order.",
     ),
     (
         "in",
@@ -63,8 +62,7 @@ const INLINE: [(&str, &str, &str, &str); 14] = [
         "id",
         "effect",
         "effect = { topic = \"invoices\", id = \"source\" }",
-        "The name of the field that contains the record's id in the effect, in the record, or in both. Other fields \
-         are then ignored. If omitted, `id` and the topic's name (`order`, `order_id`) are preferred.",
+        "The field of the output that has the record's id. Its other fields are then ignored.",
     ),
     (
         "alternative",

@@ -45,7 +45,8 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    pub(crate) fn with_schemas(schemas: SharedSchemas) -> Self {
+    /// Returns one that also reads data with these schemas.
+    pub fn with_schemas(schemas: SharedSchemas) -> Self {
         Decoder { schemas: Some(schemas), ..Decoder::default() }
     }
 

@@ -6,6 +6,7 @@ mod drive;
 mod links;
 mod memo;
 mod messages;
+mod planted;
 mod run;
 mod serial;
 mod setup;

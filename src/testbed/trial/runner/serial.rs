@@ -21,7 +21,7 @@ use retrial_plan::{
     Start, Trigger,
 };
 
-use super::memo::Memo;
+use super::{memo::Memo, planted::planted_ids};
 use crate::workload::Schedule;
 
 /// By group or caller.
@@ -168,6 +168,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         Ok(training) => training,
         Err(why) => return failed(why),
     };
+    let planted = LazyCell::new(|| planted_ids(plan));
     let at_pace = |slow: bool| {
         let (silence, tail) = PACES[usize::from(slow)];
         let first = match (&key.0, slow) == (plan, is_slow) {
@@ -187,7 +188,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                 }
                 (None, None) => {
                     let mut runs = [read(&first), read(&second)];
-                    let proposal = propose(plan, name, &mut runs, || read(&backlog));
+                    let proposal = propose(plan, name, &planted, &mut runs, || read(&backlog));
                     inconclusive
                         .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
                     match proposal {

@@ -26,6 +26,7 @@ mod stories;
 pub(crate) use actors::Actors;
 pub(crate) use audit::{Auditor, FinalState, audit_program};
 pub(crate) use control::Control;
+pub(crate) use produce::header;
 pub use produce::keys_and_partitions;
 pub(crate) use programs::add_clients;
 pub(crate) use progress::{IDLE_TIMEOUT_KEY, Progress, is_harmless};

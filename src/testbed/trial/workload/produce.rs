@@ -306,7 +306,7 @@ impl Run {
     }
 }
 
-fn header(name: String, value: String) -> RecordHeader {
+pub(crate) fn header(name: String, value: String) -> RecordHeader {
     RecordHeader { key: StrBytes::from_string(name), value: Some(value.into()) }
 }
 
