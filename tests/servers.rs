@@ -111,6 +111,8 @@ fn declared_input_is_owed() {
     // The kill hides the lines of exactly those items that it loses.
     assert_ends(1, "in its output buffer", with("producers.connector.env.MODE='early, buffered'"));
     assert_ends(1, "no item was declared", with("inputs.printed.accepted.line='took {record}'"));
+    // Only those from o-10 on are long enough to count in any field.
+    assert_ends(1, "name the field of a short id", with("producers.connector.env.MODE='short'"));
     let wrong_field = "inputs.printed.effect={ topic = 'orders', id = 'sku' }";
     assert_ends(1, "no request has had the effect", with(wrong_field));
 }

@@ -18,8 +18,10 @@ use crate::{
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Problem {
     NoId,
+    NoField,
     SharedId,
     Ambiguous,
+    Moved,
     Parts,
     Wording,
     Truncated,
@@ -33,16 +35,23 @@ impl Problem {
                 "has no id of a record or a request. Put {uuid} or {id} into the input and into the effect, or name the \
                  field of a short id with the key `id`"
             }
+            Problem::NoField => {
+                "lacks the field that the key `id` names. Correct that, or remove it"
+            }
             Problem::SharedId => {
-                "fits several records. Put {uuid} or {id} into the input and into the effect"
+                "fits several records. Put {uuid} or {id} into the input and into the effect, and {partition} beside an {offset}"
             }
             Problem::Ambiguous => {
-                "can be read in several ways. Single out the id with the pattern or with the key `id`; for a list of ids \
-                 write {records}. Or remove `effect`, so that a contract has its content"
+                "can be read in several ways. Single out the ids of finished work with the key `id`, or with the pattern, \
+                 where {records} is a list of nothing but ids"
+            }
+            Problem::Moved => {
+                "has its id in other fields than the first such output, so one of them may not mean that the work is done. \
+                 Name the field that shows it with the key `id`"
             }
             Problem::Parts => {
-                "may be a further part of a record's work, or a repetition. Remove `effect`, so that a contract tells \
-                 them apart"
+                "may be a further part of a record's work, or a repetition. If a record is meant to have several, remove \
+                 `effect`: a proposed contract requires what the program does without faults"
             }
             Problem::Wording => {
                 "has other words than the first such line, so one of them may not mean that the work is done. Write the \

@@ -67,6 +67,11 @@ impl Ids {
         words(text).any(|word| self.owners.get(&word.to_ascii_lowercase()) == Some(&None))
     }
 
+    /// True if this is a short id of several inputs.
+    pub fn is_shared_short(&self, value: &str) -> bool {
+        self.short.get(value) == Some(&None)
+    }
+
     /// Returns the input of which this is a short id.
     pub fn find_short(&self, value: &str) -> Option<Work> {
         *self.short.get(value)?

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_history::{Content, Field};
 use retrial_plan::matches_pattern;
 
-use crate::ids::{Work, is_unmistakable};
+use crate::ids::{Work, is_unmistakable, words};
 
 /// Content without its layout: the value of each field. The elements of a list are sorted, and joined with [`LIST`].
 pub(crate) type Fields = BTreeMap<String, String>;
@@ -68,6 +68,36 @@ pub(crate) fn items(
         }
     }
     items
+}
+
+/// Returns the inputs that each field lists, in order: in its elements, in its lines, or as nothing but ids. The keys of maps are
+/// the field without a name.
+pub(crate) fn lists(
+    content: &Content,
+    find: &dyn Fn(&Field) -> Vec<Work>,
+) -> BTreeMap<String, Vec<Work>> {
+    let mut lists: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for field in &content.fields {
+        let keys = find(&Field { value: "".into(), ..field.clone() });
+        if !keys.is_empty() {
+            let list = lists.entry(String::new()).or_default();
+            list.extend(keys);
+            list.dedup();
+            continue;
+        }
+        for line in field.value.lines() {
+            let mut works = find(&Field { value: line.into(), ..field.clone() });
+            // `order-3..order-7` stands for more than it names.
+            let is_plain = works.len() == words(line).count() && !line.contains("..");
+            if works.iter().all(|work| *work == works[0]) {
+                works.dedup();
+            }
+            if works.len() == 1 || (is_plain && works.len() > 1) {
+                lists.entry(without_indices(&field.name)).or_default().extend(works);
+            }
+        }
+    }
+    lists
 }
 
 /// True if a mask has the path of a field, or the end of its path.

@@ -25,7 +25,7 @@ use retrial_plan::{Alternative, Plan, ProducerPlan, longest_match};
 use crate::{
     declared::{Declared, Problem, is_empty_batch, is_removal, only_column},
     ids::{self, Slots, Work},
-    items::{Fields, Item, is_masked, items, payload, without_indices},
+    items::{Fields, Item, is_masked, items, lists, payload, without_indices},
     ledger::{Assumption, Ledger, Origin, Write},
     repeats::repeated,
     serial::Class,
@@ -98,7 +98,8 @@ impl Judge<'_> {
             }
             match self.inputs_of(entry, output) {
                 Ok(works) => reading.effects.extend(works.into_iter().map(|work| (work, effect))),
-                Err(Problem::NoId) if entry.has_own_ids || self.may_be_unowed(output) => {}
+                Err(Problem::NoId | Problem::NoField)
+                    if entry.has_own_ids || self.may_be_unowed(output) => {}
                 Err(problem) if entry.is_via => tracing::debug!(?problem, "not attributed"),
                 Err(problem) => _ = reading.unattributed.get_or_insert((effect, problem)),
             }
@@ -109,30 +110,33 @@ impl Judge<'_> {
         reading
     }
 
-    /// Returns the input of each item in the output of a hand-written entry. That has no content by which an input that is merely
-    /// mentioned could be told from the one that the work is for, so an item must have the ids of only one.
+    /// Returns the inputs of the items in the output of a hand-written entry. That has no content by which an input that is merely
+    /// mentioned could be told from one that the work is for. So one field must list them all, unlike `done` beside `failed`.
     pub fn inputs_of(&self, entry: &Declared, output: &Output) -> Result<Vec<Work>, Problem> {
         if output.content.is_truncated {
             return Err(Problem::Truncated);
         }
-        let (ids, scope) = (&self.ledger.ids, entry.scope(output).ok_or(Problem::NoId)?);
-        let has_long = scope.fields.iter().any(|field| !ids.find_in(field).is_empty());
+        let (ids, scope) = (&self.ledger.ids, entry.scope(output).ok_or(Problem::NoField)?);
         let column = only_column(&scope).map(|fields| without_indices(&fields[0].name));
-        let find = |field: &Field| {
-            let is_id =
-                *field.name == *Field::PLACE || Some(without_indices(&field.name)) == column;
-            if has_long {
-                ids.find_in(field)
-            } else {
-                Vec::from_iter(ids.find_short(&field.value).filter(|_| is_id))
-            }
+        let is_id = |field: &Field| {
+            *field.name == *Field::PLACE || Some(without_indices(&field.name)) == column
+        };
+        // With an id in the key, a number that is the whole value is something else.
+        let has_other =
+            scope.fields.iter().any(|field| !is_id(field) && !ids.find_in(field).is_empty());
+        let find = |field: &Field| match ids.find_short(&field.value) {
+            Some(work) if is_id(field) && !has_other => vec![work],
+            _ => ids.find_in(field),
         };
         let items = items(&scope, &find, false, &[]);
-        if items.iter().any(|item| item.named.len() > 1) {
-            return Err(Problem::Ambiguous);
-        }
         let mut works =
             Vec::from_iter(items.iter().flat_map(|item| &item.named).map(|(work, _)| *work));
+        if works.len() > 1 {
+            let lists = lists(&scope, &find)
+                .into_values()
+                .filter(|list| works.iter().all(|work| list.contains(work)));
+            works = lists.min_by_key(Vec::len).ok_or(Problem::Ambiguous)?;
+        }
         // A row has a serial key of its own, which equals a small id by chance.
         if works.is_empty() && (entry.has_own_ids || output.medium != Medium::View) {
             works.extend(self.ledger.copied_in(&scope));

@@ -8,8 +8,9 @@ use retrial_history::{Field, Output};
 use super::subject::Subject;
 use crate::{
     declared::{Declared, Problem, is_removal, only_column},
-    ids::words,
-    ledger::Credit,
+    ids::{Work, has_digit, words},
+    items::{lists, payload, without_indices},
+    ledger::{Credit, Ledger},
     propose::ids_line,
 };
 
@@ -17,16 +18,87 @@ impl Subject {
     /// Says why an output of a hand-written entry belongs to no input, and ends with the remedy.
     pub(super) fn explain(&self, effect: usize, output: &Output, problem: Problem) -> String {
         let entry = &self.terms.declared[effect];
-        let scope =
-            entry.scope(output).filter(|_| problem == Problem::NoId && !self.terms.has_serial_run);
-        match scope.and_then(|scope| ids_line(&self.judge(), &scope)) {
-            Some(line) => format!(
-                "`{}` in the effect {} has no known id, because a real program makes the records. List the fields that \
-                 identify one under [contract.{}], such as {line}",
-                output.content, entry.name, self.name
-            ),
-            None => entry.explain(output, problem),
+        let Some(scope) = entry.scope(output).filter(|_| problem == Problem::NoId) else {
+            return entry.explain(output, problem);
+        };
+        let start = format!("`{}` in the effect {} has no known id", output.content, entry.name);
+        if let Some(absent) = self.absent_id() {
+            format!("{start}: {absent}")
+        } else if let Some(line) =
+            ids_line(&self.judge(), &scope).filter(|_| !self.terms.has_serial_run)
+        {
+            format!(
+                "{start}, because a real program makes the records. List the fields that identify one under [contract.{}], such as {line}",
+                self.name
+            )
+        } else if scope.fields.iter().all(|field| self.ledger.ids.is_shared_short(&field.value)) {
+            entry.explain(output, Problem::SharedId)
+        } else {
+            entry.explain(output, problem)
         }
+    }
+
+    /// Describes a field that the scenario lists as an id, and that a record of its sample lacks.
+    fn absent_id(&self) -> Option<String> {
+        const MAX_FIELDS: usize = 12;
+        let contract = self.plan.contract.get(&*self.name)?;
+        (0..self.ledger.inputs.len()).filter(|work| !self.ledger.is_waived(*work)).find_map(
+            |work| {
+                let (input, sample) =
+                    (&self.ledger.inputs[work], self.judge().class(work).sample(&self.plan));
+                let listed =
+                    contract.ids.get(&sample).into_iter().chain(contract.short_ids.get(&sample));
+                let absent = listed.flatten().find(|field| !input.slots().contains_key(*field))?;
+                let fields =
+                    Vec::from_iter(input.slots().keys().take(MAX_FIELDS).map(String::as_str));
+                Some(format!(
+                    "the contract lists `{absent}`, but the fields of {input} are {}",
+                    fields.join(", ")
+                ))
+            },
+        )
+    }
+
+    /// Describes a batch or an unattributed output that has the short id of an input which lacks this effect.
+    pub(super) fn overlooked_id(&self, effect: usize) -> Option<String> {
+        let entry = Some(&self.terms.declared[effect]).filter(|entry| entry.has_own_ids)?;
+        let Ledger { ids, inputs, writes, .. } = &self.ledger;
+        let is_lacking = |work: Work| !inputs[work].counts.contains_key(&effect);
+        let outputs = writes.iter().map(|write| &write.output);
+        let output = outputs.filter(|output| entry.is_match(output)).find(|output| {
+            let is_open = self.judge().inputs_of(entry, output).is_err();
+            let mut fields = entry.scope(output).unwrap_or_default().fields;
+            fields.retain(|field| !field.is_incidental && (is_open || field.name.contains('[')));
+            let written = fields.iter().flat_map(|field| words(&field.value));
+            written.filter_map(|word| ids.find_short(word)).any(is_lacking)
+        })?;
+        Some(entry.explain(output, Problem::NoId))
+    }
+
+    /// Describes an output that has a record's id elsewhere than that of another record of its sample, such as only in its key.
+    pub(super) fn moved_id(&self, effect: usize) -> Option<String> {
+        // A dead letter may quote any error.
+        let entry = Some(&self.terms.declared[effect]).filter(|entry| !entry.is_alternative)?;
+        let (ledger, mut usual) = (&self.ledger, BTreeMap::new());
+        let is_regular = |work: Work| {
+            !ledger.is_waived(work) && !ledger.named_in(&ledger.inputs[work].content).is_empty()
+        };
+        for write in ledger.writes.iter().filter(|write| entry.is_match(&write.output)) {
+            let mut scope = entry.scope(&write.output).unwrap_or_default();
+            scope.fields = payload(&scope).filter(|field| !field.is_incidental).cloned().collect();
+            let lists = lists(&scope, &|field| ledger.ids.find_in(field));
+            let credits = write.credits.iter().filter(|credit| credit.effect == effect);
+            for work in credits.map(|credit| credit.work).filter(|work| is_regular(*work)) {
+                let own = lists.iter().filter(|(_, list)| list.contains(&work));
+                let fields = BTreeSet::from_iter(own.map(|(name, _)| name.clone()));
+                let sample = self.judge().class(work).sample(&self.plan);
+                let first = usual.entry(sample).or_insert_with(|| fields.clone());
+                if *first != fields && first.is_disjoint(&fields) {
+                    return Some(entry.explain(&write.output, Problem::Moved));
+                }
+            }
+        }
+        None
     }
 
     /// Describes an output of a hand-written entry whose attribution is in doubt, now that all inputs are known.
@@ -56,7 +128,15 @@ impl Subject {
             let wording = entry.wording(output, &given);
             // A mere list of ids has no parts.
             let is_listed =
-                scope.fields.iter().all(|field| field.name.starts_with(Field::CAPTURED));
+                scope.fields.iter().all(|field| field.name.starts_with(Field::CAPTURED))
+                    || (entry.id.is_none()
+                        && only_column(&scope).is_some_and(|all| {
+                            all.iter().all(|field| words(&field.value).count() == 1)
+                        }));
+            let has_remark = scope.fields.iter().any(|Field { name, value, .. }| {
+                let is_element = name.ends_with(']') && without_indices(name) == Field::CAPTURED;
+                is_element && !has_digit(value) && words(value).any(|word| !given.contains(word))
+            });
             let exceeds_deliveries = |Credit { work, .. }: &&Credit| {
                 credits.iter().filter(|other| other.work == *work).count()
                     > ledger.inputs[*work].receipts.len().max(1)
@@ -74,6 +154,8 @@ impl Subject {
                 return Some(entry.explain(output, Problem::SharedId));
             } else if *usual.get_or_insert_with(|| wording.clone()) != wording {
                 return Some(entry.explain(output, Problem::Wording));
+            } else if has_remark {
+                return Some(entry.explain(output, Problem::Ambiguous));
             } else if has_parts {
                 return Some(entry.explain(output, Problem::Parts));
             }

@@ -172,6 +172,8 @@ inputs[diverted], inputs[other]))
             unmatched
                 .map(|it| format!("nothing matches the effect {} whole, and {it}", effect.name))
                 .or_else(|| self.doubtful_output(index))
+                .or_else(|| self.moved_id(index))
+                .or_else(|| self.overlooked_id(index))
         });
         let undeclared = ledger.writes.iter().map(|it| &it.output).find(|output| {
             let is_unknown = |(_, entry): (_, &Declared)| {

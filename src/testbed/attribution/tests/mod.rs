@@ -665,9 +665,20 @@ fn a_declared_effect_is_attributed_or_unknown() {
         ("", "w {record}=orders-0@2", "2"),
         ("", "w {record}=3 {offset}=@2", "?"),
         ("", "w ids[0]=3 ids[1]=1", "3 1"),
+        ("", "w ids[0]=3 ids[1]=order-1", "3 1 ?"),
+        ("", "w {record}=order-3 {offset}=@2", "?"),
+        ("", "w ids=order-3,order-1", "3 1"),
+        ("", "w ids[0]=order-3 ids[1]=order-3", "3 3"),
+        ("", "w value.order-3=5 value.order-1=5", "3 1"),
+        ("", "w text=order-3~replaces~order-1", "?"),
+        ("", "w done[0]=order-3 failed[0]=order-1", "?"),
+        (", id = 'done'", "w done[0]=order-3 failed[0]=order-1", "3"),
+        ("", "w done[0]=order-3; w failed[0]=order-1", "3 1 ?"),
+        ("", "w key=order-3 value.id=order-3; w key=order-1 value.id=null", "3 1 ?"),
+        ("", "w {record}[0]=order-3 {record}[1]=FAILED {record}[2]=order-1", "3 1 ?"),
         ("", "w key=order-3 value=1", "3"),
         ("", "w {record}[0]=order-3 {record}[1]=order-3", "3 3"),
-        ("", "w lines[0].id=order-3 lines[1].id=order-3", "3 3 ?"),
+        ("", "w lines[0].id=order-3 lines[1].id=order-3 lines[1].sku=desk", "3 3 ?"),
         (", id = 'typo'", "w id=order-3", "?"),
         (", id = 'order_no'", "w cents=1 orderNo=3", "3"),
         ("", "w cents=1 orderNo=3", "?"),
@@ -710,6 +721,9 @@ fn the_record_of_a_real_producer_has_only_the_ids_that_the_contract_lists() {
         assert!(outcome("", write).ends_with(&format!(" {line}")), "{}", outcome("", write));
         assert_eq!(outcome(&format!("[contract.billing]\n{line}"), write), "7");
     }
+    let misspelt =
+        outcome("[contract.billing]\nids.'topic orders' = ['value.idd']", "w id=order-7");
+    assert!(misspelt.contains("lists `value.idd`, but"), "{misspelt}");
 }
 
 #[test]

@@ -25,6 +25,19 @@ pub(super) fn contract(
             .add(at.header, "with `response-id`, only the caller's `effect` can be judged")
             .help("put an id into each request, or remove this table");
     }
+    // A whole contract is compared with its serial run instead.
+    for (key, ids) in [("ids", &contract.ids), ("short-ids", &contract.short_ids)] {
+        for sample in ids.keys().filter(|_| contract.has_only_ids()) {
+            let (name, kinds) = match sample.strip_prefix("topic ") {
+                Some(topic) => (topic, &[Subject::Topic][..]),
+                None => (
+                    sample.split('#').next().unwrap_or(sample),
+                    &[Subject::Producer, Subject::Caller][..],
+                ),
+            };
+            references.check(name, at.inner(key).entry(sample), kinds, found);
+        }
+    }
     let waivers = contract.waive.iter().map(|(name, reason)| ("waive", name, reason));
     let alternatives = contract.permit.iter().map(|(name, it)| ("permit", name, &it.reason));
     for (key, name, reason) in waivers.chain(alternatives) {
