@@ -249,7 +249,9 @@ fn a_wrong_sqlite_file_or_query_is_a_set_up_error() {
     assert_ends(2, "bills.db does not exist", rows(all, "bills.db"));
     assert_ends(2, "its path has a symbolic link", rows(all, "link.db"));
     assert_ends(2, "no such table: bills", rows("select order_id from bills", "billing.db"));
-    assert_ends(1, "has no id of a record", rows("select 'open' from invoices", "billing.db"));
+    let constant = "select 'open' as order_id from invoices";
+    assert_ends(1, "has no id of a record", rows(constant, "billing.db"));
+    assert_ends(1, "lacks the field", rows("select state from invoices", "billing.db"));
     assert_ends(2, "one `select`", rows("delete from invoices returning order_id", "billing.db"));
 }
 
