@@ -106,12 +106,12 @@ causes! {
     RetriedLater => "Hold back the later records of a key until the one that failed has succeeded.";
     /// A running member has fetched the record and keeps its partition, but has stopped working on that partition.
     HandlerBlocked =>
-        "Look at where it waits: for a lock that an error has left held, in a call without a timeout, or for records that its client or a buffer holds back.";
+        "Look at where it waits: for a lock that an error has left held, in a call without a timeout, in a loop that retries a connection, or for records that its client or a buffer holds back.";
     /// A running member stopped sending heartbeats, was removed from its group, and never rejoined.
     HeartbeatsStopped => "Look for a handler or callback that blocks, and exit the process when the consumer ends.";
     /// A program left its group, kept running, and never rejoined. Client libraries do that when the application has
     /// not polled for max.poll.interval.ms.
-    StoppedPolling => "Look for a call that blocks or a task that has died, and exit the process when the poll loop ends.";
+    StoppedPolling => "Look for a call that blocks, a retry loop that never ends, or a task that has died, and exit the process when the poll loop ends.";
     /// A running member is assigned the partition, but does not fetch it. The program has left it paused, or its client
     /// library has given up on it after an error.
     NotFetched => "Resume paused partitions after a rebalance, and exit or subscribe again if poll() returns an error.";
