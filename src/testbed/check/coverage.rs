@@ -18,7 +18,7 @@ pub(crate) struct Coverage {
     pub faults: SortedMap<Fault, Share>,
     pub pairs: Share,
     pub random: usize,
-    /// The single faults that could not be injected.
+    /// The single faults and pairs that could not be injected.
     pub missed: Vec<Round>,
     /// The long faults that were left out, because the same fault fails the check when it is short.
     pub implied: Vec<Fault>,
@@ -55,11 +55,8 @@ impl Coverage {
     }
 
     fn untried(&self, options: &Options) -> Vec<String> {
-        let missed = self
-            .missed
-            .iter()
-            .flat_map(|it| &it.faults)
-            .map(|it| format!("{it}, which did not fire"));
+        let missed =
+            self.missed.iter().map(|round| format!("{}, which did not fire", round.describe()));
         let others = [
             (options.shard.count > 1, OF_OTHER_SHARDS),
             (!self.implied.is_empty(), "the longer forms of faults that have a finding"),

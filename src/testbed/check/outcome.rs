@@ -5,7 +5,7 @@ use std::{cmp::Reverse, sync::Arc};
 use retrial_harness::report::{Column, Severity, Status};
 use retrial_history::{Breach, ContractSetup};
 use retrial_hunt::{Anomaly, Find};
-use retrial_plan::{Expectation, Guarantee, Plan};
+use retrial_plan::{Cause, Expectation, Guarantee, Plan};
 use retrial_report::Notices;
 use retrial_types::{SortedMap, SortedSet};
 
@@ -73,6 +73,8 @@ pub struct Finding {
     /// The remedy if one is known, or why the verdict is unknown.
     pub(crate) advice: Option<String>,
     pub(crate) rounds: usize,
+    /// The causes in those rounds. An allowed finding stands for all causes of its symptom.
+    pub(crate) causes: SortedSet<Cause>,
     /// The faults of those rounds. A pair is listed only if neither of its faults suffices.
     pub(crate) under: Vec<Vec<Fault>>,
     /// A trial that shows it in its last round.
@@ -348,6 +350,7 @@ impl Outcome {
             find: find.cloned(),
             advice: advice.map(str::to_owned),
             rounds: 1,
+            causes: find.and_then(cause_of).into_iter().collect(),
             under: vec![tried.faults()],
             attempt: tried.attempt.clone(),
             later: tried.later.clone(),
@@ -370,6 +373,7 @@ impl Outcome {
         };
         if let Some(known) = self.findings.iter_mut().find(is_same) {
             known.rounds += new.rounds;
+            known.causes.extend(new.causes);
             known.occurrences.extend(new.occurrences);
             return new.under.into_iter().for_each(|it| add_condition(&mut known.under, it));
         }
@@ -455,6 +459,13 @@ impl Outcome {
         let least = if self.questions.is_open() { Status::Unknown } else { least };
         let failures = self.findings.iter().filter(|finding| self.is_required(finding));
         failures.map(Finding::status).fold(least, Status::max)
+    }
+}
+
+pub(crate) fn cause_of(find: &Find) -> Option<Cause> {
+    match find.anomaly {
+        Anomaly::Violated(_, cause) => Some(cause),
+        _ => None,
     }
 }
 

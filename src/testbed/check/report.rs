@@ -2,7 +2,6 @@
 
 use retrial_harness::report::{self, CheckReport, Conclusion, Delivery, Output, Severity, Status};
 use retrial_history::Breach;
-use retrial_hunt::Anomaly;
 use retrial_plan::{Observable, Plan};
 use retrial_report::count;
 use retrial_scenario::to_toml;
@@ -10,7 +9,7 @@ use retrial_types::SortedSet;
 
 use crate::accept;
 use crate::claims::{Symptom, is_under_test};
-use crate::outcome::{Finding, Outcome};
+use crate::outcome::{Finding, Outcome, cause_of};
 use crate::outputs::Remark;
 use crate::space::{Fault, add_condition, condition};
 
@@ -341,10 +340,7 @@ impl Outcome {
             status: finding.status(),
             severity: self.severity(finding),
             reason: finding.accepted.map(|it| self.options.accepted[it].reason.clone()),
-            cause: match finding.anomaly() {
-                Some(Anomaly::Violated(_, cause)) => Some(cause.to_string()),
-                _ => None,
-            },
+            cause: find.and_then(cause_of).map(|cause| cause.to_string()),
             under: finding.under.iter().map(|faults| condition(faults)).collect(),
             rounds: finding.rounds,
             trigger: trigger(finding),
@@ -353,7 +349,7 @@ impl Outcome {
             at: find.map(|it| it.at.as_secs_f64()),
             evidence: find.map(|it| it.timeline.clone()).unwrap_or_default(),
             location: None,
-            advice: finding.advice.clone(),
+            advice: advice(finding),
             file: None,
             command: None,
         }
@@ -393,10 +389,19 @@ fn with_outputs(violation: &str, finding: &Finding) -> String {
     }
 }
 
+/// Returns the remedy for the example of a finding, and names the causes in its other rounds, to which that may not apply.
+fn advice(finding: &Finding) -> Option<String> {
+    let own = finding.find.as_ref().and_then(cause_of);
+    let others = finding.causes.iter().filter(|cause| Some(**cause) != own);
+    let others = Vec::from_iter(others.map(ToString::to_string)).join(", ");
+    let others = (!others.is_empty()).then(|| format!("Causes in other rounds: {others}."));
+    finding.advice.iter().cloned().chain(others).reduce(|remedy, others| remedy + " " + &others)
+}
+
 /// Returns the faults of a finding's trial: `SIGKILL (billing after a commit); fails on 3 of 4 seeds`.
 fn trigger(Finding { attempt, rate, .. }: &Finding) -> String {
-    let faults: Vec<_> = attempt.round().faults.iter().map(ToString::to_string).collect();
-    let mut text = if faults.is_empty() { condition(&[]) } else { faults.join(", and then ") };
+    let round = attempt.round();
+    let mut text = if round.faults.is_empty() { condition(&[]) } else { round.describe() };
     if attempt.rounds.len() > 1 {
         text += &format!(", after {}", count(attempt.rounds.len() - 1, "other round"));
     }

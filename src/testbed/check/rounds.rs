@@ -53,6 +53,11 @@ impl Round {
         self.faults.first().map(|it| it.fault)
     }
 
+    /// Returns its faults with their points, in order.
+    pub fn describe(&self) -> String {
+        Vec::from_iter(self.faults.iter().map(ToString::to_string)).join(", and then ")
+    }
+
     pub fn is_long(&self) -> bool {
         self.faults.iter().any(|it| it.length.is_long())
     }

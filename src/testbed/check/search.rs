@@ -151,6 +151,7 @@ fn search(
     second.retain(|it| aimed.iter().any(|own| own.round() == it.round()));
     second.extend(search.run(&attempts(stage, pairs, false)));
     outcome.coverage.pairs.tried = second.iter().filter(|it| it.has_fired).count();
+    outcome.coverage.missed.extend(missed_rounds(&second));
     let mut corpus = Corpus::new(plan.run.seed.wrapping_add(options.shard.index));
     for tried in tried.into_iter().chain(second) {
         corpus.add(&tried, true);
@@ -206,8 +207,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         let missed: Vec<_> = missed.collect();
         self.plan(missed.len());
         let later = self.run(&attempts(self.stage, [missed, long].concat(), false));
-        outcome.coverage.missed =
-            later.iter().filter(|it| !it.has_fired).map(|it| it.round().clone()).collect();
+        outcome.coverage.missed = missed_rounds(&later);
         tried.extend(later);
         for fault in tried.iter().filter(|it| it.has_fired).filter_map(|it| it.round().fault()) {
             outcome.coverage.faults.entry(fault).or_default().tried += 1;
@@ -353,6 +353,10 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         }
         ControlFlow::Continue(())
     }
+}
+
+fn missed_rounds(rounds: &[Tried]) -> Vec<Round> {
+    rounds.iter().filter(|tried| !tried.has_fired).map(|tried| tried.round().clone()).collect()
 }
 
 /// Adds the topics that a program has asked for only after a fault, so that a second fault can be aimed at them.

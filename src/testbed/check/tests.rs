@@ -228,6 +228,17 @@ fn a_loop_that_commits_last_loses_nothing_and_duplicates_after_a_kill() {
 }
 
 #[test]
+fn a_finding_that_stands_for_several_causes_names_the_others() {
+    let mut outcome = checked(&plan(COMMITS_LAST), &Options { pairs: 0, ..only(&[Fault::Kill]) });
+    assert!(!text(&outcome).contains("in other rounds"), "{}", text(&outcome));
+    let mut other = outcome.findings[0].clone();
+    other.causes.insert(retrial_plan::Cause::RetryDuplicate);
+    outcome.add_finding(other);
+    let text = text(&outcome);
+    assert!(text.contains(". Causes in other rounds: retry-duplicate.\n"), "{text}");
+}
+
+#[test]
 fn duplicates_fail_a_check_if_the_options_or_the_file_forbid_them() {
     let fast = Options { fails_fast: true, ..options() };
     let strict = Options { required: vec![Semantics::ExactlyOnce], ..fast.clone() };
