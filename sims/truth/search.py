@@ -79,11 +79,11 @@ def install_late(work):
     subprocess.run([*pip, "-r", work / "python/requirements.txt"], check=True)
 
 
-def check(retrial, work, service, variant):
+def check(retrial, work, service, variant, *flags):
     """Returns the symptom, title and report of each finding that counts, the number of rounds, and the CPU time."""
     (work / f"{service.name}.scenario.toml").write_text(service.scenario)
     command = [retrial, "check", f"{service.name}.scenario.toml", "--variant", variant, "--expect", SYMPTOMS[service.breaks][1],
-               "--fail-fast", "--json", "--jobs", "1"]
+               "--fail-fast", "--json", "--jobs", "1", *flags]
     before = os.times()
     process = subprocess.run(command, cwd=work, capture_output=True, text=True)
     after = os.times()
@@ -135,7 +135,8 @@ def measure_edits(retrial, work, services):
     """Prints how many findings still fail after each edit. Returns true if at least 95 % do after every one."""
     files = []
     for service in (it for it in services if it.language in EDITS):
-        failures = check(retrial, work, service, "bug")[0]
+        # Without --out, a check that passes writes no file for its allowed duplicates.
+        failures = check(retrial, work, service, "bug", "--out", f"findings/{service.name}")[0]
         print(f"{service.name:18} {failures[0][1] if failures else 'MISSED'}", flush=True)
         files += [finding["file"] for _, _, finding in failures[:1]]
     [binary] = (work / "bin").iterdir()
