@@ -99,7 +99,7 @@ impl Judge<'_> {
             match self.inputs_of(entry, output) {
                 Ok(works) => reading.effects.extend(works.into_iter().map(|work| (work, effect))),
                 Err(Problem::NoId | Problem::NoField)
-                    if entry.has_own_ids || self.may_be_unowed(output) => {}
+                    if entry.has_own_ids || self.may_be_unowed(entry) => {}
                 Err(problem) if entry.is_via => tracing::debug!(?problem, "not attributed"),
                 Err(problem) => _ = reading.unattributed.get_or_insert((effect, problem)),
             }
@@ -150,8 +150,8 @@ impl Judge<'_> {
         }
     }
 
-    /// True if an output without an id can be that of a record which is not owed, such as a malformed one.
-    fn may_be_unowed(&self, output: &Output) -> bool {
+    /// True if each of an entry's outputs without an id can be that of a record which is not owed, such as a malformed one.
+    fn may_be_unowed(&self, entry: &Declared) -> bool {
         let is_unacknowledged = |origin: &Origin| {
             let Origin::Numbered(name, _) = origin else { return false };
             self.plan.producers.get(&**name).is_some_and(ProducerPlan::is_unacknowledged)
@@ -159,7 +159,7 @@ impl Judge<'_> {
         let unowed = self.ledger.inputs.iter().filter(|input| {
             self.ledger.waived.contains_key(&input.origin) || is_unacknowledged(&input.origin)
         });
-        let writes = self.ledger.writes_to(&output.destination);
+        let writes = self.ledger.writes.iter().filter(|write| entry.is_match(&write.output));
         let unexplained = writes.filter(|write| write.credits.is_empty() && write.next.is_none());
         unexplained.count() <= unowed.map(|input| input.receipts.len()).sum()
     }

@@ -11,7 +11,7 @@ use indexmap::IndexMap;
 use retrial_history::{
     Change, Content, Delivery, Event, EventId, Field, NodeName, Output, RecordId,
 };
-use retrial_plan::ContractPlan;
+use retrial_plan::{ContractPlan, Irregularity};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -206,7 +206,7 @@ pub(crate) struct Ledger {
     /// The write of each record that was sent.
     pub sent: HashMap<RecordId, usize>,
     /// The inputs for which nothing is owed, as in [`ProgramEvent::Waived`](retrial_history::ProgramEvent::Waived).
-    pub waived: HashMap<Origin, Option<retrial_plan::Irregularity>>,
+    pub waived: HashMap<Origin, Option<Irregularity>>,
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
     /// See [`ContractPlan::merged`].
@@ -250,7 +250,12 @@ impl Ledger {
     /// Gives an input the ids that a contract lists for this sample, from its latest record.
     pub fn identify(&mut self, work: Work, contract: &ContractPlan, sample: &str) {
         let input = &self.inputs[work];
-        let word = |slot| input.repetitions.last().unwrap_or(input.slots()).get(slot);
+        // A malformed value is not made from the sample, and is the same in each such record.
+        let is_malformed = self.is_malformed(work);
+        let word = |slot: &String| {
+            let word = input.repetitions.last().unwrap_or(input.slots()).get(slot);
+            word.filter(|_| !(is_malformed && slot.starts_with(Field::VALUE)))
+        };
         let [long, short] = [&contract.ids, &contract.short_ids]
             .map(|ids| ids.get(sample).into_iter().flatten().filter_map(word));
         long.for_each(|id| self.ids.add(id, work));
@@ -259,6 +264,10 @@ impl Ledger {
 
     pub fn is_waived(&self, work: Work) -> bool {
         self.waived.contains_key(&self.inputs[work].origin)
+    }
+
+    pub fn is_malformed(&self, work: Work) -> bool {
+        self.waived.get(&self.inputs[work].origin) == Some(&Some(Irregularity::Malformed))
     }
 
     pub fn add_receipt(&mut self, work: Work, machine: &NodeName, delivery: &Delivery) {

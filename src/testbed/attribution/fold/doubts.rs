@@ -150,7 +150,9 @@ impl Subject {
                 _ => !is_listed && credits.iter().any(exceeds_deliveries),
             };
             let works = self.judge().inputs_of(entry, output).unwrap_or_default();
-            if credits.iter().any(|credit| !works.contains(&credit.work)) {
+            // The first malformed record is the only one with its value, until the next arrives.
+            let mut regular = credits.iter().filter(|credit| !ledger.is_malformed(credit.work));
+            if regular.any(|credit| !works.contains(&credit.work)) {
                 return Some(entry.explain(output, Problem::SharedId));
             } else if *usual.get_or_insert_with(|| wording.clone()) != wording {
                 return Some(entry.explain(output, Problem::Wording));

@@ -78,7 +78,8 @@ fn history(plan: &Plan, steps: &str) -> History {
                 offset: Offset(number as i64),
                 record,
             });
-            let content = order(number);
+            let content =
+                if rest == "malformed" { content("value.id=malformed") } else { order(number) };
             history.append(
                 by.clone(),
                 None,
@@ -688,6 +689,9 @@ fn a_declared_effect_is_attributed_or_unknown() {
         ("", "w id=order-3 sku=lamp; w id=order-3 sku=desk", "3 3 ?"),
         ("", "w {*}=INFO {record}=order-1; w {*}=FEHLER {record}=order-2", "1 2 ?"),
         ("", "w/1 id=order-1; w/1 id=order-1", "1"),
+        ("", "4 malformed; 5 malformed; w id=malformed; w id=malformed", ""),
+        ("", "4 malformed; w id=malformed; 5 malformed; w id=malformed", "4"),
+        ("", "4 malformed; w text=malformed; w text=malformed", "?"),
     ] {
         let plan = plan(&format!("effect = {{ line = '{{record}}'{id} }}"));
         let found =
