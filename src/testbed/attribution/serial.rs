@@ -6,7 +6,9 @@ use std::{
     time::Duration,
 };
 
-use retrial_history::{Change, Field, History, Medium, Output, ProgramEvent, Source};
+use retrial_history::{
+    Change, EventId, Field, History, Medium, Output, ProgramEvent, RecordId, Source,
+};
 use retrial_plan::{ContractPlan, Plan};
 
 use crate::{
@@ -155,7 +157,34 @@ impl Observed<'_> {
 
 impl SerialRun {
     /// Reads the run of a group or a caller from a history. It knows no classes and no ids yet.
-    pub fn of(history: &History, plan: &Plan, name: &str) -> Self {
+    pub fn of(
+        history: &History,
+        plan: &Plan,
+        name: &str,
+        is_aborted: &dyn Fn(&RecordId) -> bool,
+    ) -> Self {
+        let whole = SerialRun::without(history, plan, name, &BTreeSet::new());
+        let retried = whole.retried(is_aborted);
+        if retried.is_empty() { whole } else { SerialRun::without(history, plan, name, &retried) }
+    }
+
+    /// Returns the aborted sends after which the work on the same input has committed one to the same topic. Any other aborted
+    /// send remains owed, so that a transaction which never commits is a loss.
+    fn retried(&self, is_aborted: &dyn Fn(&RecordId) -> bool) -> BTreeSet<EventId> {
+        let (mut committed, mut retried) = (BTreeSet::new(), BTreeSet::new());
+        for write in self.ledger.writes.iter().rev() {
+            let Some(record) = &write.output.record else { continue };
+            let send = (write.during, &write.output.destination);
+            if !is_aborted(record) {
+                committed.insert(send);
+            } else if committed.contains(&send) {
+                retried.insert(write.event);
+            }
+        }
+        retried
+    }
+
+    fn without(history: &History, plan: &Plan, name: &str, skipped: &BTreeSet<EventId>) -> Self {
         let group = history.setup.groups.get(name);
         let is_own = |machine: &Arc<str>| match group {
             Some(group) => group.members.contains(machine),
@@ -163,7 +192,7 @@ impl SerialRun {
         };
         let (mut ledger, mut inputs, mut overwritten) = (Ledger::default(), Vec::new(), Vec::new());
         let (mut foreign, mut overwriting) = (BTreeSet::new(), Vec::new());
-        for event in &history.events {
+        for event in history.events.iter().filter(|event| !skipped.contains(&event.id)) {
             match event.kind.program() {
                 Some(ProgramEvent::Input(input)) if is_own(&event.node) => {
                     match (&input.source, group) {

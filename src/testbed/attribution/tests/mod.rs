@@ -46,11 +46,13 @@ fn planted(plan: &Plan) -> PlantedIds {
 }
 
 /// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `fault` is a fault, and
-/// `calm` ends its round.
+/// `calm` ends its round. In a serial run, `aborted` marks a send whose transaction is aborted.
 fn history(plan: &Plan, steps: &str) -> History {
     let mut history = History { events: Vec::new(), ..retrial_script::history_of("") };
     let mut by: Arc<str> = "billing/1".into();
     for step in steps.split(';').map(str::trim).filter(|it| !it.is_empty()) {
+        let (step, is_aborted) =
+            (step.trim_start_matches("aborted "), step.starts_with("aborted "));
         let (head, rest) = step.split_once(' ').unwrap_or((step, ""));
         if let Some(member) = head.strip_prefix('@') {
             by = format!("billing/{member}").into();
@@ -110,7 +112,7 @@ fn history(plan: &Plan, steps: &str) -> History {
             let (destination, by, effects) =
                 (name.replace('~', " ").into(), by.clone(), effects.collect());
             let record = RecordId {
-                producer: "billing".into(),
+                producer: if is_aborted { "aborting" } else { "billing" }.into(),
                 number: history.events.len() as u64,
                 attempt: 1,
             };
@@ -137,7 +139,9 @@ fn steps(program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> Str
 }
 
 fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> SerialRun {
-    SerialRun::of(&history(plan, &steps(program, order, clock)), plan, "billing")
+    SerialRun::of(&history(plan, &steps(program, order, clock)), plan, "billing", &|record| {
+        *record.producer == *"aborting"
+    })
 }
 
 fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposal {
@@ -728,6 +732,24 @@ fn the_record_of_a_real_producer_has_only_the_ids_that_the_contract_lists() {
     let misspelt =
         outcome("[contract.billing]\nids.'topic orders' = ['value.idd']", "w id=order-7");
     assert!(misspelt.contains("lists `value.idd`, but"), "{misspelt}");
+}
+
+#[test]
+fn an_aborted_send_is_owed_unless_it_is_retried() {
+    let contract = |program: Program| {
+        let proposal = proposal(&plan(""), program);
+        assert_eq!(proposal.disagreements, [""; 0]);
+        proposal.contract
+    };
+    let once = contract(|i, _| format!("topic~bills value.id=order-{i}"));
+    let retries: Program = |i, now| {
+        let send = format!("topic~bills value.id=order-{i};");
+        format!("aborted {send}").repeat(now as usize % 3) + &send
+    };
+    let gives_up: Program =
+        |i, _| format!("{}topic~bills value.id=order-{i}", if i == 1 { "aborted " } else { "" });
+    assert_eq!(contract(retries), once);
+    assert_eq!(contract(gives_up), once);
 }
 
 #[test]

@@ -179,7 +179,12 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
         let (mut all, mut inconclusive) = (AllTerms::new(), Vec::new());
         for name in names {
-            let read = |trial: &Trial| SerialRun::of(&trial.history, plan, name);
+            let read = |trial: &Trial| {
+                let transactions = Model::of(&trial.history).transactions;
+                SerialRun::of(&trial.history, plan, name, &|record| {
+                    transactions.may_be_aborted(record)
+                })
+            };
             let of_second = || saved(name).is_none().then(|| failure(&second, name)).flatten();
             let terms = match (failure(&first, name).or_else(of_second), saved(name)) {
                 (Some(terms), _) => terms,
