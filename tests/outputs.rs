@@ -204,3 +204,22 @@ fn the_output_for_a_malformed_record_leaves_nothing_unknown() {
     Case::new("bad-record-leaves-unknown")
         .check("--only malformed,tombstone --set groups.worker.members=1", &[0]);
 }
+
+#[test]
+#[ignore = "needs Go"]
+fn a_malformed_record_may_have_a_hand_written_effect_once() {
+    let case = Case::new("echo");
+    let scenario = r#"
+        scenario = 1
+        title = "The whole value is the id"
+        topics.orders.partitions = 3
+        producers.shop = { topic = "orders", records = 10, key = "k{i%2}", value = "order-{i}" }
+        groups.worker = { topics = ["orders"], program = ["./service"], env.CASE = "echo", effect.line = "done {record}" }
+    "#;
+    fs::write(case.directory.join("echo.scenario.toml"), scenario).unwrap();
+    let check = "check echo.scenario.toml --only malformed,tombstone";
+    case.retrial(check, &[0]);
+    // The tombstone is the last round of that trial.
+    let printed = case.retrial(&format!("{check} --set groups.worker.env.BUG=yes"), &[1]);
+    assert!(printed.contains("unknown under a malformed record"), "{printed}");
+}

@@ -196,7 +196,8 @@ impl Attempt {
                 attempt,
             }
         });
-        let all = each.collect();
+        let mut all: Vec<_> = each.collect();
+        backdate_unknown(&mut all, &starts, trial);
         tracing::debug!(seed = self.seed, time = ?trial.virtual_time, events = trial.history.events.len(), is_settled = fired(END).is_some(), "trial");
         all
     }
@@ -212,6 +213,24 @@ impl Attempt {
             Fault::Reject => Some(Symptom::BlockedByRejection),
             Fault::Duplicate => Some(Symptom::RepeatedInput),
             _ => None,
+        }
+    }
+}
+
+/// Moves each unknown verdict from the last round to the one in which its reason arose. `starts` has each round's first event.
+fn backdate_unknown(rounds: &mut [Tried], starts: &[EventId], trial: &Trial) {
+    let Some((last, earlier)) = rounds.split_last_mut() else { return };
+    for (claim, judgement) in last.judgements.iter_mut().enumerate() {
+        let Judgement::Unknown(why) = judgement else { continue };
+        let origin = trial.history.events.iter().find(|event| {
+            matches!(event.kind.program(), Some(ProgramEvent::Uncertain { reason, .. }) if **reason == **why)
+        });
+        let index = origin.and_then(|event| starts.iter().rposition(|start| *start <= event.id));
+        if let Some(round) = index.and_then(|index| earlier.get_mut(index))
+            && round.has_fired
+            && matches!(round.judgements[claim], Judgement::Skipped)
+        {
+            std::mem::swap(judgement, &mut round.judgements[claim]);
         }
     }
 }
