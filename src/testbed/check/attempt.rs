@@ -152,14 +152,14 @@ impl Attempt {
                     Some(ProgramEvent::Deviated { .. })
                 )
             });
-            starts.partition_point(|it| is_total || *it <= last).saturating_sub(1)
+            if is_total { starts.len() - 1 } else { round_at(&starts, last) }
         };
         let (judge, actions) =
             (Judge::new(&self.stage.claims, self.stage.accepts_findings, trial), activities(trial));
         let asked = trial.history.events.iter().filter_map(|event| {
             let ProgramEvent::Asked(question) = event.kind.program()? else { return None };
             let cause = trial.history.causes(event.id).next().map_or(event.id, |cause| cause.id);
-            Some((starts.partition_point(|start| *start <= cause).saturating_sub(1), question))
+            Some((round_at(&starts, cause), question))
         });
         let asked: Vec<_> = asked.collect();
         let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
@@ -217,7 +217,12 @@ impl Attempt {
     }
 }
 
-/// Moves each unknown verdict from the last round to the one in which its reason arose. `starts` has each round's first event.
+/// Returns the index of an event's round, given the first event of each. The warm-up belongs to the first.
+fn round_at(starts: &[EventId], event: EventId) -> usize {
+    starts.partition_point(|start| *start <= event).saturating_sub(1)
+}
+
+/// Moves each unknown verdict from the last round to the one in which its reason arose.
 fn backdate_unknown(rounds: &mut [Tried], starts: &[EventId], trial: &Trial) {
     let Some((last, earlier)) = rounds.split_last_mut() else { return };
     for (claim, judgement) in last.judgements.iter_mut().enumerate() {
@@ -225,7 +230,7 @@ fn backdate_unknown(rounds: &mut [Tried], starts: &[EventId], trial: &Trial) {
         let origin = trial.history.events.iter().find(|event| {
             matches!(event.kind.program(), Some(ProgramEvent::Uncertain { reason, .. }) if **reason == **why)
         });
-        let index = origin.and_then(|event| starts.iter().rposition(|start| *start <= event.id));
+        let index = origin.map(|event| round_at(starts, event.id));
         if let Some(round) = index.and_then(|index| earlier.get_mut(index))
             && round.has_fired
             && matches!(round.judgements[claim], Judgement::Skipped)
