@@ -168,13 +168,15 @@ impl SerialRun {
         if retried.is_empty() { whole } else { SerialRun::without(history, plan, name, &retried) }
     }
 
-    /// Returns the aborted sends after which the work on the same input has committed one to the same topic. Any other aborted
-    /// send remains owed, so that a transaction which never commits is a loss.
+    /// Returns the aborted sends after which the work on the same input has committed an equal one. Nothing is lost with
+    /// those. Any other aborted send remains owed.
     fn retried(&self, is_aborted: &dyn Fn(&RecordId) -> bool) -> BTreeSet<EventId> {
         let (mut committed, mut retried) = (BTreeSet::new(), BTreeSet::new());
         for write in self.ledger.writes.iter().rev() {
             let Some(record) = &write.output.record else { continue };
-            let send = (write.during, &write.output.destination);
+            let fields =
+                write.output.content.fields.iter().map(|field| (&field.name, &field.value));
+            let send = (write.during, &write.output.destination, Vec::from_iter(fields));
             if !is_aborted(record) {
                 committed.insert(send);
             } else if committed.contains(&send) {

@@ -750,6 +750,10 @@ fn an_aborted_send_is_owed_unless_it_is_retried() {
         |i, _| format!("{}topic~bills value.id=order-{i}", if i == 1 { "aborted " } else { "" });
     assert_eq!(contract(retries), once);
     assert_eq!(contract(gives_up), once);
+    let half = contract(|i, _| {
+        format!("aborted topic~bills value.debit=order-{i}; topic~bills value.credit=order-{i}")
+    });
+    assert_eq!(half.causes.len(), 2);
 }
 
 #[test]
