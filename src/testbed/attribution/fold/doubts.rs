@@ -108,7 +108,8 @@ impl Subject {
         for write in &ledger.writes {
             let credits =
                 Vec::from_iter(write.credits.iter().filter(|credit| credit.effect == effect));
-            if credits.is_empty() {
+            // A malformed record owes nothing, and shares its value with the next one.
+            if credits.iter().all(|credit| ledger.is_malformed(credit.work)) {
                 continue;
             }
             let (output, scope) = (&*write.output, entry.scope(&write.output).unwrap_or_default());
@@ -150,9 +151,7 @@ impl Subject {
                 _ => !is_listed && credits.iter().any(exceeds_deliveries),
             };
             let works = self.judge().inputs_of(entry, output).unwrap_or_default();
-            // The first malformed record is the only one with its value, until the next arrives.
-            let mut regular = credits.iter().filter(|credit| !ledger.is_malformed(credit.work));
-            if regular.any(|credit| !works.contains(&credit.work)) {
+            if credits.iter().any(|credit| !works.contains(&credit.work)) {
                 return Some(entry.explain(output, Problem::SharedId));
             } else if *usual.get_or_insert_with(|| wording.clone()) != wording {
                 return Some(entry.explain(output, Problem::Wording));
