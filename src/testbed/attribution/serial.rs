@@ -156,30 +156,36 @@ impl Observed<'_> {
 }
 
 impl SerialRun {
-    /// Reads the run of a group or a caller from a history. It knows no classes and no ids yet.
+    /// Reads the run of a group or a caller from a history. It knows no classes and no ids yet. `aborted_in` returns the
+    /// first event of a record's transaction, unless that has committed.
     pub fn of(
         history: &History,
         plan: &Plan,
         name: &str,
-        is_aborted: &dyn Fn(&RecordId) -> bool,
+        aborted_in: &dyn Fn(&RecordId) -> Option<EventId>,
     ) -> Self {
         let whole = SerialRun::without(history, plan, name, &BTreeSet::new());
-        let retried = whole.retried(is_aborted);
+        let retried = whole.retried(aborted_in);
         if retried.is_empty() { whole } else { SerialRun::without(history, plan, name, &retried) }
     }
 
     /// Returns the aborted sends after which the work on the same input has committed an equal one. Nothing is lost with
-    /// those. Any other aborted send remains owed.
-    fn retried(&self, is_aborted: &dyn Fn(&RecordId) -> bool) -> BTreeSet<EventId> {
-        let (mut committed, mut retried) = (BTreeSet::new(), BTreeSet::new());
+    /// those. A committed send is the retry of at most one send of each transaction. Any other aborted send remains owed.
+    fn retried(&self, aborted_in: &dyn Fn(&RecordId) -> Option<EventId>) -> BTreeSet<EventId> {
+        // For each committed send, the transactions that it has retried.
+        let mut committed = BTreeMap::<_, Vec<BTreeSet<EventId>>>::new();
+        let mut retried = BTreeSet::new();
         for write in self.ledger.writes.iter().rev() {
             let Some(record) = &write.output.record else { continue };
             let fields =
                 write.output.content.fields.iter().map(|field| (&field.name, &field.value));
             let send = (write.during, &write.output.destination, Vec::from_iter(fields));
-            if !is_aborted(record) {
-                committed.insert(send);
-            } else if committed.contains(&send) {
+            let equal = committed.entry(send).or_default();
+            let Some(transaction) = aborted_in(record) else {
+                equal.push(BTreeSet::new());
+                continue;
+            };
+            if equal.iter_mut().any(|transactions| transactions.insert(transaction)) {
                 retried.insert(write.event);
             }
         }

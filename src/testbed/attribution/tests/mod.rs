@@ -46,13 +46,16 @@ fn planted(plan: &Plan) -> PlantedIds {
 }
 
 /// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `fault` is a fault, and
-/// `calm` ends its round. In a serial run, `aborted` marks a send whose transaction is aborted.
+/// `calm` ends its round. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
+/// same transaction.
 fn history(plan: &Plan, steps: &str) -> History {
     let mut history = History { events: Vec::new(), ..retrial_script::history_of("") };
     let mut by: Arc<str> = "billing/1".into();
+    let mut aborted_in = None;
     for step in steps.split(';').map(str::trim).filter(|it| !it.is_empty()) {
-        let (step, is_aborted) =
-            (step.trim_start_matches("aborted "), step.starts_with("aborted "));
+        aborted_in =
+            step.starts_with("aborted ").then(|| aborted_in.unwrap_or(history.events.len()));
+        let step = step.trim_start_matches("aborted ");
         let (head, rest) = step.split_once(' ').unwrap_or((step, ""));
         if let Some(member) = head.strip_prefix('@') {
             by = format!("billing/{member}").into();
@@ -112,7 +115,8 @@ fn history(plan: &Plan, steps: &str) -> History {
             let (destination, by, effects) =
                 (name.replace('~', " ").into(), by.clone(), effects.collect());
             let record = RecordId {
-                producer: if is_aborted { "aborting" } else { "billing" }.into(),
+                producer: aborted_in
+                    .map_or("billing".into(), |begun| begun.to_string().as_str().into()),
                 number: history.events.len() as u64,
                 attempt: 1,
             };
@@ -139,8 +143,9 @@ fn steps(program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> Str
 }
 
 fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> SerialRun {
-    SerialRun::of(&history(plan, &steps(program, order, clock)), plan, "billing", &|record| {
-        *record.producer == *"aborting"
+    let history = history(plan, &steps(program, order, clock));
+    SerialRun::of(&history, plan, "billing", &|record| {
+        Some(history.events[record.producer.parse::<usize>().ok()?].id)
     })
 }
 
@@ -744,7 +749,7 @@ fn an_aborted_send_is_owed_unless_it_is_retried() {
     let once = contract(|i, _| format!("topic~bills value.id=order-{i}"));
     let retries: Program = |i, now| {
         let send = format!("topic~bills value.id=order-{i};");
-        format!("aborted {send}").repeat(now as usize % 3) + &send
+        format!("aborted {send} @1;").repeat(now as usize % 3) + &send
     };
     let gives_up: Program =
         |i, _| format!("{}topic~bills value.id=order-{i}", if i == 1 { "aborted " } else { "" });
@@ -754,6 +759,13 @@ fn an_aborted_send_is_owed_unless_it_is_retried() {
         format!("aborted topic~bills value.debit=order-{i}; topic~bills value.credit=order-{i}")
     });
     assert_eq!(half.causes.len(), 2);
+    let twice = contract(|i, _| format!("topic~bills value.id=order-{i};").repeat(2));
+    let retries_one_of_two: Program = |i, _| {
+        let send = format!("topic~bills value.id=order-{i};");
+        format!("aborted {send}").repeat(2) + &send
+    };
+    assert_ne!(twice, once);
+    assert_eq!(contract(retries_one_of_two), twice);
 }
 
 #[test]

@@ -182,7 +182,8 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             let read = |trial: &Trial| {
                 let transactions = Model::of(&trial.history).transactions;
                 SerialRun::of(&trial.history, plan, name, &|record| {
-                    transactions.may_be_aborted(record)
+                    let transaction = transactions.of_record(record)?;
+                    transactions.may_be_aborted(record).then_some(transaction.begun)
                 })
             };
             let of_second = || saved(name).is_none().then(|| failure(&second, name)).flatten();
