@@ -68,8 +68,10 @@ async def pipeline(aborts=False):
     consumer.subscribe(["orders"], listener=listener)
     async with producer, consumer:
         while not stopping.is_set():
+            # getmany() waits for a rebalance, so it would deadlock under the lock.
+            fetched = await consumer.getmany(timeout_ms=1000, max_records=1)
             async with listener.lock:
-                for partition, [record] in (await consumer.getmany(timeout_ms=1000, max_records=1)).items():
+                for partition, [record] in fetched.items():
                     if aborts and random.random() < 0.5:
                         await producer.begin_transaction()
                         await producer.send("invoices", record.value, record.key)
