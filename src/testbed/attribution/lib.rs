@@ -16,6 +16,7 @@
 //! | `template` | compares an item with the content in a contract |
 //! | `ledger` | the inputs and the writes of one group, caller or input |
 //! | `serial` | the same, of a serial run |
+//! | `retries` | the aborted sends of a serial run that are not owed |
 //! | `propose` | the proposed contract, with its masks, waivers and alternatives |
 //! | `terms` | what each record owes under a contract |
 //! | `judge` | which of those outputs a write is |
@@ -35,6 +36,7 @@ mod ledger;
 mod propose;
 mod questions;
 mod repeats;
+mod retries;
 mod serial;
 mod template;
 mod terms;

@@ -15,6 +15,7 @@ use crate::{
     ids::{Ids, Work, has_digit, is_unmistakable, words},
     items::{Fields, Item},
     ledger::{DELETED, Given, Ledger, Origin, Write, entry_key},
+    retries::retried,
 };
 
 /// The inputs that owe the same.
@@ -128,6 +129,8 @@ pub struct SerialRun {
     overwriting: Vec<usize>,
     /// The inputs whose work shows in a merged update, together with that of their story.
     pub(crate) merged: BTreeSet<Work>,
+    /// True if it has aborted a send, so that its writes depend on the contract.
+    pub(crate) has_aborts: bool,
     /// See [`Plan::has_event_time`].
     has_event_time: bool,
     /// When each input was first received, in nanoseconds.
@@ -157,39 +160,21 @@ impl Observed<'_> {
 
 impl SerialRun {
     /// Reads the run of a group or a caller from a history. It knows no classes and no ids yet. `aborted_in` returns the
-    /// first event of a record's transaction, unless that has committed.
+    /// first event of a record's transaction, unless that has committed. The contract says in what a retry may differ from an
+    /// aborted send.
     pub fn of(
         history: &History,
         plan: &Plan,
         name: &str,
+        contract: &ContractPlan,
         aborted_in: &dyn Fn(&RecordId) -> Option<EventId>,
     ) -> Self {
         let whole = SerialRun::without(history, plan, name, &BTreeSet::new());
-        let retried = whole.retried(aborted_in);
-        if retried.is_empty() { whole } else { SerialRun::without(history, plan, name, &retried) }
-    }
-
-    /// Returns the aborted sends after which the work on the same input has committed an equal one. Nothing is lost with
-    /// those. A committed send is the retry of at most one send of each transaction. Any other aborted send remains owed.
-    fn retried(&self, aborted_in: &dyn Fn(&RecordId) -> Option<EventId>) -> BTreeSet<EventId> {
-        // For each committed send, the transactions that it has retried.
-        let mut committed = BTreeMap::<_, Vec<BTreeSet<EventId>>>::new();
-        let mut retried = BTreeSet::new();
-        for write in self.ledger.writes.iter().rev() {
-            let Some(record) = &write.output.record else { continue };
-            let fields =
-                write.output.content.fields.iter().map(|field| (&field.name, &field.value));
-            let send = (write.during, &write.output.destination, Vec::from_iter(fields));
-            let equal = committed.entry(send).or_default();
-            let Some(transaction) = aborted_in(record) else {
-                equal.push(BTreeSet::new());
-                continue;
-            };
-            if equal.iter_mut().any(|transactions| transactions.insert(transaction)) {
-                retried.insert(write.event);
-            }
+        if whole.ledger.sent.keys().all(|record| aborted_in(record).is_none()) {
+            return whole;
         }
-        retried
+        let retried = retried(&whole.ledger, contract, aborted_in);
+        SerialRun { has_aborts: true, ..SerialRun::without(history, plan, name, &retried) }
     }
 
     fn without(history: &History, plan: &Plan, name: &str, skipped: &BTreeSet<EventId>) -> Self {
@@ -256,6 +241,7 @@ impl SerialRun {
             overwritten,
             overwriting,
             merged: BTreeSet::new(),
+            has_aborts: false,
             has_event_time: plan.has_event_time(),
             received: ledger.inputs.iter().map(|input| history.event(input.event).at).collect(),
             awaited: plan.output_delay() + ContractPlan::TAIL,

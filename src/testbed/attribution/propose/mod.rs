@@ -64,8 +64,31 @@ pub struct Inconclusive {
 }
 
 /// Proposes the contract of a group or a caller. `backlog` runs one member, first without input and then with all records at
-/// once. It is called only if an output may come from a timer, or depend on the size of a batch.
+/// once. It is called only if an output may come from a timer, or depend on the size of a batch. Both functions read their
+/// runs with the given contract. Also returns the first run.
 pub fn propose(
+    plan: &Plan,
+    name: &str,
+    planted: &PlantedIds,
+    serial: impl Fn(&ContractPlan) -> [SerialRun; 2],
+    backlog: impl Fn(&ContractPlan) -> SerialRun,
+) -> (Proposal, SerialRun) {
+    let with = |contract: &ContractPlan| {
+        let mut runs = serial(contract);
+        (propose_best(plan, name, planted, &mut runs, || backlog(contract)), runs)
+    };
+    let given = plan.contract.get(name).cloned().unwrap_or_default();
+    let (mut proposal, mut runs) = with(&given.without_proposal());
+    // Only a proposal shows whether the words in which a retry differs are really generated.
+    if runs.iter().any(|run| run.has_aborts) {
+        (proposal, runs) = with(&proposal.contract);
+    }
+    let [first, _] = runs;
+    (proposal, first)
+}
+
+/// Returns the proposal whose splits leave the fewest outputs untested.
+fn propose_best(
     plan: &Plan,
     name: &str,
     planted: &PlantedIds,

@@ -142,16 +142,28 @@ fn steps(program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> Str
     order.iter().zip(clock..).map(|(it, now)| format!("{it};{};", program(*it, now))).collect()
 }
 
-fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> SerialRun {
+fn run(
+    plan: &Plan,
+    program: impl Fn(u64, u64) -> String,
+    order: &[u64],
+    clock: u64,
+    contract: &ContractPlan,
+) -> SerialRun {
     let history = history(plan, &steps(program, order, clock));
-    SerialRun::of(&history, plan, "billing", &|record| {
+    SerialRun::of(&history, plan, "billing", contract, &|record| {
         Some(history.events[record.producer.parse::<usize>().ok()?].id)
     })
 }
 
 fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposal {
-    let mut runs = [run(plan, program, &[0, 1, 2, 3], 100), run(plan, program, &[1, 3, 0, 2], 200)];
-    propose(plan, "billing", &planted(plan), &mut runs, || run(plan, program, &[0, 1, 2, 3], 300))
+    let serial = |known: &ContractPlan| {
+        [
+            run(plan, program, &[0, 1, 2, 3], 100, known),
+            run(plan, program, &[1, 3, 0, 2], 200, known),
+        ]
+    };
+    let backlog = |known: &ContractPlan| run(plan, program, &[0, 1, 2, 3], 300, known);
+    propose(plan, "billing", &planted(plan), serial, backlog).0
 }
 
 /// Returns a plan that is loaded from a file with this contract.
@@ -167,7 +179,7 @@ fn terms(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Terms
         &plan,
         "billing",
         plan.contract["billing"].clone(),
-        &mut run(&plan, program, &[0, 1, 2, 3], 500),
+        &mut run(&plan, program, &[0, 1, 2, 3], 500, contract),
     )
 }
 
@@ -476,12 +488,13 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
     let untested = |program: Program, lines: &str| {
         let mut plan = Plan::clone(&plan(&format!("[contract.billing]\n{lines}")));
         plan.producers["shop"].records = 20;
-        let mut runs = [100, 200].map(|clock| run(&plan, program, &all, clock));
-        let Proposal { contract, .. } =
-            propose(&plan, "billing", &planted(&plan), &mut runs, || {
-                run(&plan, program, &all, 300)
+        let serial =
+            |known: &ContractPlan| [100, 200].map(|clock| run(&plan, program, &all, clock, known));
+        let (Proposal { contract, .. }, mut first) =
+            propose(&plan, "billing", &planted(&plan), serial, |known| {
+                run(&plan, program, &all, 300, known)
             });
-        let terms = Terms::new(&plan, "billing", contract, &mut runs[0]);
+        let terms = Terms::new(&plan, "billing", contract, &mut first);
         terms.setup.untested.iter().map(|question| question.answer.clone()).collect::<String>()
     };
     let rounded: Program = |i, _| format!("audit id=order-{i}; prices/0 sku=lamp price=25");
@@ -766,6 +779,29 @@ fn an_aborted_send_is_owed_unless_it_is_retried() {
     };
     assert_ne!(twice, once);
     assert_eq!(contract(retries_one_of_two), twice);
+}
+
+#[test]
+fn a_retry_may_differ_only_in_what_the_contract_masks() {
+    fn send(i: u64, at: u64) -> String {
+        format!("topic~bills value.id=order-{i} value.at={};", 1_767_225_600 + at)
+    }
+    let contract = |keys, program: Program| proposal(&plan(keys), program).contract;
+    let new_time: Program =
+        |i, now| format!("aborted {}", send(i, now + 7)).repeat(now as usize % 2) + &send(i, now);
+    assert_eq!(contract("", new_time), contract("", send));
+
+    let once: Program = |i, _| send(i, 0);
+    let other_constant: Program = |i, _| format!("aborted {}{}", send(i, 7), send(i, 0));
+    assert_eq!(contract("", other_constant), contract("", |i, _| send(i, 7) + &send(i, 0)));
+    let mask = "[contract.billing]\nmask.'topic bills' = ['value.at']";
+    assert_eq!(contract(mask, other_constant), contract(mask, once));
+
+    let voids: Program = |i, now| {
+        let send = format!("topic~bills value.id=order-{i} value.amount=");
+        if now == 100 { format!("aborted {send}25; {send}0") } else { send + "25" }
+    };
+    assert_eq!(proposal(&plan(""), voids).disagreements.len(), 1);
 }
 
 #[test]
