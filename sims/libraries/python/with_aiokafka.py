@@ -61,7 +61,10 @@ class WaitForTransaction(ConsumerRebalanceListener):
 
 
 async def pipeline(aborts=False):
-    """Any error ends the process, and its successor starts at the committed offsets."""
+    """Any exception ends the process, and its successor starts at the committed offsets.
+
+    Like the example in aiokafka's documentation, it leaves it to the commit to report a failed send.
+    """
     producer = AIOKafkaProducer(bootstrap_servers=BROKERS, transactional_id=os.environ["MEMBER"])
     consumer = AIOKafkaConsumer(**GROUP, enable_auto_commit=False, isolation_level="read_committed")
     listener = WaitForTransaction()
