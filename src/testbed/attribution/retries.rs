@@ -3,74 +3,54 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{EventId, Output, RecordId};
-use retrial_plan::{ContractPlan, longest_match, matches_masked};
+use retrial_history::{EventId, RecordId};
+use retrial_plan::{ContractPlan, longest_match};
 
 use crate::{
-    ids::{self, has_digit, is_unmistakable},
-    items::{MASKED, is_masked, without_indices},
-    ledger::Ledger,
-    template::{map_words, words},
+    ids::{is_time, is_unmistakable, words},
+    items::{is_masked, without_indices},
+    ledger::{Ledger, Write},
 };
 
-/// The length from which a word with a digit may be a time or a generated id. A status or an amount that depends on a random
-/// abort would be masked too, and must not excuse that abort.
-const MIN_GENERATED_LENGTH: usize = 10;
-
-/// Returns the aborted sends after which the work on the same input has committed an equal one. A committed send is the retry of
+/// Returns each aborted send after which the work on the same input has committed an equal one, and that retry. The fields of
+/// `mask` are left out, and the others are compared by what `compared` returns for their values. A committed send is the retry of
 /// at most one send of each transaction.
-pub(crate) fn retried(
-    ledger: &Ledger,
-    contract: &ContractPlan,
-    aborted_in: &dyn Fn(&RecordId) -> Option<EventId>,
-) -> BTreeSet<EventId> {
-    let received = ledger.inputs.iter().flat_map(|input| input.slots().values());
+pub(crate) fn retries<'l>(
+    ledger: &'l Ledger,
+    aborted: &BTreeMap<RecordId, EventId>,
+    contract: Option<&ContractPlan>,
+    compared: fn(&str) -> String,
+) -> Vec<[&'l Write; 2]> {
+    if aborted.is_empty() {
+        return Vec::new();
+    }
     let received =
-        BTreeSet::from_iter(received.map(String::as_str).filter(|word| is_unmistakable(word)));
-    // For each committed send, the transactions that it has retried.
-    let mut committed = BTreeMap::<_, Vec<BTreeSet<EventId>>>::new();
-    let mut retried = BTreeSet::new();
+        ledger.inputs.iter().flat_map(|input| input.slots().values()).map(String::as_str);
+    let ids = BTreeSet::from_iter(received.filter(|word| is_unmistakable(word) && !is_time(word)));
+    // The committed sends, each with the transactions that it has retried.
+    let mut committed = BTreeMap::<_, Vec<(&Write, BTreeSet<EventId>)>>::new();
+    let mut retries = Vec::new();
     for write in ledger.writes.iter().rev() {
         let output = &write.output;
         let Some(record) = &output.record else { continue };
+        let mask = contract.and_then(|contract| longest_match(&contract.mask, &output.destination));
+        let fields = output.content.fields.iter();
         // Even in a masked field, these say which input a send is for.
-        let written = output.content.fields.iter().flat_map(|field| ids::words(&field.value));
-        let copied = BTreeSet::from_iter(written.filter(|word| received.contains(word)));
-        let send = (write.during, &output.destination, copied, compared(output, contract));
-        let equal = committed.entry(send).or_default();
-        let Some(transaction) = aborted_in(record) else {
-            equal.push(BTreeSet::new());
-            continue;
-        };
-        if equal.iter_mut().any(|transactions| transactions.insert(transaction)) {
-            retried.insert(write.event);
+        let named =
+            fields.clone().flat_map(|field| words(&field.value)).filter(|word| ids.contains(word));
+        let fields = fields
+            .filter(|field| {
+                !mask.is_some_and(|(_, mask)| is_masked(mask, &without_indices(&field.name)))
+            })
+            .map(|field| (&field.name, compared(&field.value)));
+        let content = (BTreeSet::from_iter(named), BTreeSet::from_iter(fields));
+        let equal = committed.entry((write.during, &output.destination, content)).or_default();
+        match aborted.get(record) {
+            None => equal.push((write, BTreeSet::new())),
+            Some(transaction) => retries.extend(equal.iter_mut().find_map(|(retry, retried)| {
+                retried.insert(*transaction).then_some([write, *retry])
+            })),
         }
     }
-    retried
-}
-
-/// Returns the fields that a retry has to repeat: all but those of the contract's `mask`, and without the times and generated
-/// ids that none of its outputs at this destination compares.
-fn compared<'o>(output: &'o Output, contract: &ContractPlan) -> BTreeSet<(&'o str, String)> {
-    let mask = longest_match(&contract.mask, &output.destination);
-    let causes =
-        contract.causes.iter().filter(|cause| matches_masked(&cause.output, &output.destination));
-    let fields = output.content.fields.iter().filter_map(|field| {
-        let name = without_indices(&field.name);
-        if mask.is_some_and(|(_, mask)| is_masked(mask, &name)) {
-            return None;
-        }
-        let value = map_words(&field.value, |position, word| {
-            let mut patterns =
-                causes.clone().filter_map(|cause| longest_match(&cause.content, &name));
-            let is_generated = word.len() >= MIN_GENERATED_LENGTH
-                && has_digit(word)
-                && patterns.all(|(_, pattern)| {
-                    pattern == MASKED || words(pattern).get(position) == Some(&MASKED)
-                });
-            if is_generated { MASKED } else { word }.to_owned()
-        });
-        Some((&*field.name, value))
-    });
-    fields.collect()
+    retries
 }

@@ -15,7 +15,7 @@ use crate::{
     ids::{Ids, Work, has_digit, is_unmistakable, words},
     items::{Fields, Item},
     ledger::{DELETED, Given, Ledger, Origin, Write, entry_key},
-    retries::retried,
+    retries::retries,
 };
 
 /// The inputs that owe the same.
@@ -129,8 +129,8 @@ pub struct SerialRun {
     overwriting: Vec<usize>,
     /// The inputs whose work shows in a merged update, together with that of their story.
     pub(crate) merged: BTreeSet<Work>,
-    /// True if it has aborted a send, so that its writes depend on the contract.
-    pub(crate) has_aborts: bool,
+    /// The records that it has aborted, each with the first event of its transaction.
+    pub(crate) aborted: BTreeMap<RecordId, EventId>,
     /// See [`Plan::has_event_time`].
     has_event_time: bool,
     /// When each input was first received, in nanoseconds.
@@ -160,21 +160,25 @@ impl Observed<'_> {
 
 impl SerialRun {
     /// Reads the run of a group or a caller from a history. It knows no classes and no ids yet. `aborted_in` returns the
-    /// first event of a record's transaction, unless that has committed. The contract says in what a retry may differ from an
-    /// aborted send.
+    /// first event of a record's transaction, unless that has committed.
     pub fn of(
         history: &History,
         plan: &Plan,
         name: &str,
-        contract: &ContractPlan,
         aborted_in: &dyn Fn(&RecordId) -> Option<EventId>,
     ) -> Self {
         let whole = SerialRun::without(history, plan, name, &BTreeSet::new());
-        if whole.ledger.sent.keys().all(|record| aborted_in(record).is_none()) {
-            return whole;
-        }
-        let retried = retried(&whole.ledger, contract, aborted_in);
-        SerialRun { has_aborts: true, ..SerialRun::without(history, plan, name, &retried) }
+        let sent = whole.ledger.writes.iter().filter_map(|write| write.output.record.as_ref());
+        let aborted =
+            sent.filter_map(|record| Some((record.clone(), aborted_in(record)?))).collect();
+        let retries = retries(&whole.ledger, &aborted, plan.contract.get(name), str::to_owned);
+        let retried = BTreeSet::from_iter(retries.iter().map(|[send, _]| send.event));
+        let run = if retried.is_empty() {
+            whole
+        } else {
+            SerialRun::without(history, plan, name, &retried)
+        };
+        SerialRun { aborted, ..run }
     }
 
     fn without(history: &History, plan: &Plan, name: &str, skipped: &BTreeSet<EventId>) -> Self {
@@ -241,7 +245,7 @@ impl SerialRun {
             overwritten,
             overwriting,
             merged: BTreeSet::new(),
-            has_aborts: false,
+            aborted: BTreeMap::new(),
             has_event_time: plan.has_event_time(),
             received: ledger.inputs.iter().map(|input| history.event(input.event).at).collect(),
             awaited: plan.output_delay() + ContractPlan::TAIL,

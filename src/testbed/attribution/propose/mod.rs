@@ -6,6 +6,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `aborts` | the aborted sends that may have been retried with new times or ids |
 //! | `hints` | what names suggest: lookups, telemetry, logs, caches and rejections |
 //! | `ids` | the fields that identify a record |
 //! | `merged` | the topics whose updates a stream processor merges |
@@ -14,6 +15,7 @@
 //! | `templates` | generalises the outputs of a sample's records |
 //! | `additions` | the masks and alternatives that only a trial with faults shows |
 
+mod aborts;
 mod additions;
 mod hints;
 mod ids;
@@ -49,7 +51,8 @@ pub struct Proposal {
     pub contract: ContractPlan,
     /// One line for each output that the same record causes a different number of times in the two runs.
     pub disagreements: Vec<String>,
-    /// Why the runs may show nothing but the rejection of their input, with the remedy.
+    /// Why the runs are no basis for a verdict, with the remedy. They may show nothing but the rejection of their input, or may
+    /// have lost an aborted send.
     pub rejection: Option<String>,
     /// The outputs on which slower runs may agree.
     pub inconclusive: Vec<Inconclusive>,
@@ -64,31 +67,8 @@ pub struct Inconclusive {
 }
 
 /// Proposes the contract of a group or a caller. `backlog` runs one member, first without input and then with all records at
-/// once. It is called only if an output may come from a timer, or depend on the size of a batch. Both functions read their
-/// runs with the given contract. Also returns the first run.
+/// once. It is called only if an output may come from a timer, or depend on the size of a batch.
 pub fn propose(
-    plan: &Plan,
-    name: &str,
-    planted: &PlantedIds,
-    serial: impl Fn(&ContractPlan) -> [SerialRun; 2],
-    backlog: impl Fn(&ContractPlan) -> SerialRun,
-) -> (Proposal, SerialRun) {
-    let with = |contract: &ContractPlan| {
-        let mut runs = serial(contract);
-        (propose_best(plan, name, planted, &mut runs, || backlog(contract)), runs)
-    };
-    let given = plan.contract.get(name).cloned().unwrap_or_default();
-    let (mut proposal, mut runs) = with(&given.without_proposal());
-    // Only a proposal shows whether the words in which a retry differs are really generated.
-    if runs.iter().any(|run| run.has_aborts) {
-        (proposal, runs) = with(&proposal.contract);
-    }
-    let [first, _] = runs;
-    (proposal, first)
-}
-
-/// Returns the proposal whose splits leave the fewest outputs untested.
-fn propose_best(
     plan: &Plan,
     name: &str,
     planted: &PlantedIds,
@@ -110,7 +90,13 @@ fn propose_best(
             );
         }
     }
-    best
+    let given = plan.contract.get(name).cloned().unwrap_or_default();
+    match runs.iter().find_map(|run| aborts::possible_retry(run, name, &given)) {
+        None => best,
+        rejection => {
+            Proposal { rejection, disagreements: Vec::new(), inconclusive: Vec::new(), ..best }
+        }
+    }
 }
 
 /// Like [`propose`], with this [`ContractPlan::split`].

@@ -142,28 +142,16 @@ fn steps(program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> Str
     order.iter().zip(clock..).map(|(it, now)| format!("{it};{};", program(*it, now))).collect()
 }
 
-fn run(
-    plan: &Plan,
-    program: impl Fn(u64, u64) -> String,
-    order: &[u64],
-    clock: u64,
-    contract: &ContractPlan,
-) -> SerialRun {
+fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> SerialRun {
     let history = history(plan, &steps(program, order, clock));
-    SerialRun::of(&history, plan, "billing", contract, &|record| {
+    SerialRun::of(&history, plan, "billing", &|record| {
         Some(history.events[record.producer.parse::<usize>().ok()?].id)
     })
 }
 
 fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposal {
-    let serial = |known: &ContractPlan| {
-        [
-            run(plan, program, &[0, 1, 2, 3], 100, known),
-            run(plan, program, &[1, 3, 0, 2], 200, known),
-        ]
-    };
-    let backlog = |known: &ContractPlan| run(plan, program, &[0, 1, 2, 3], 300, known);
-    propose(plan, "billing", &planted(plan), serial, backlog).0
+    let mut runs = [run(plan, program, &[0, 1, 2, 3], 100), run(plan, program, &[1, 3, 0, 2], 200)];
+    propose(plan, "billing", &planted(plan), &mut runs, || run(plan, program, &[0, 1, 2, 3], 300))
 }
 
 /// Returns a plan that is loaded from a file with this contract.
@@ -179,7 +167,7 @@ fn terms(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Terms
         &plan,
         "billing",
         plan.contract["billing"].clone(),
-        &mut run(&plan, program, &[0, 1, 2, 3], 500, contract),
+        &mut run(&plan, program, &[0, 1, 2, 3], 500),
     )
 }
 
@@ -488,13 +476,12 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
     let untested = |program: Program, lines: &str| {
         let mut plan = Plan::clone(&plan(&format!("[contract.billing]\n{lines}")));
         plan.producers["shop"].records = 20;
-        let serial =
-            |known: &ContractPlan| [100, 200].map(|clock| run(&plan, program, &all, clock, known));
-        let (Proposal { contract, .. }, mut first) =
-            propose(&plan, "billing", &planted(&plan), serial, |known| {
-                run(&plan, program, &all, 300, known)
+        let mut runs = [100, 200].map(|clock| run(&plan, program, &all, clock));
+        let Proposal { contract, .. } =
+            propose(&plan, "billing", &planted(&plan), &mut runs, || {
+                run(&plan, program, &all, 300)
             });
-        let terms = Terms::new(&plan, "billing", contract, &mut first);
+        let terms = Terms::new(&plan, "billing", contract, &mut runs[0]);
         terms.setup.untested.iter().map(|question| question.answer.clone()).collect::<String>()
     };
     let rounded: Program = |i, _| format!("audit id=order-{i}; prices/0 sku=lamp price=25");
@@ -782,26 +769,27 @@ fn an_aborted_send_is_owed_unless_it_is_retried() {
 }
 
 #[test]
-fn a_retry_may_differ_only_in_what_the_contract_masks() {
+fn a_retry_with_a_new_time_needs_a_mask() {
     fn send(i: u64, at: u64) -> String {
         format!("topic~bills value.id=order-{i} value.at={};", 1_767_225_600 + at)
     }
-    let contract = |keys, program: Program| proposal(&plan(keys), program).contract;
-    let new_time: Program =
-        |i, now| format!("aborted {}", send(i, now + 7)).repeat(now as usize % 2) + &send(i, now);
-    assert_eq!(contract("", new_time), contract("", send));
+    // Only the second run aborts.
+    let retries: Program = |i, now| {
+        format!("aborted {}", send(i, now - 1)).repeat((now == 200).into()) + &send(i, now)
+    };
+    let mask = r#"mask."topic bills" = ["value.at"]"#;
+    let Proposal { rejection, disagreements, .. } = proposal(&plan(""), retries);
+    assert!(rejection.unwrap().contains(mask) && disagreements.is_empty());
 
-    let once: Program = |i, _| send(i, 0);
-    let other_constant: Program = |i, _| format!("aborted {}{}", send(i, 7), send(i, 0));
-    assert_eq!(contract("", other_constant), contract("", |i, _| send(i, 7) + &send(i, 0)));
-    let mask = "[contract.billing]\nmask.'topic bills' = ['value.at']";
-    assert_eq!(contract(mask, other_constant), contract(mask, once));
+    let masked = plan(&format!("[contract.billing]\n{mask}"));
+    let Proposal { rejection, contract, .. } = proposal(&masked, retries);
+    assert_eq!((rejection, contract), (None, proposal(&masked, send).contract));
 
     let voids: Program = |i, now| {
         let send = format!("topic~bills value.id=order-{i} value.amount=");
         if now == 100 { format!("aborted {send}25; {send}0") } else { send + "25" }
     };
-    assert_eq!(proposal(&plan(""), voids).disagreements.len(), 1);
+    assert_eq!(proposal(&masked, voids).disagreements.len(), 1);
 }
 
 #[test]

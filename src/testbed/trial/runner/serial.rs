@@ -179,9 +179,9 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
         let (mut all, mut inconclusive) = (AllTerms::new(), Vec::new());
         for name in names {
-            let read = |trial: &Trial, contract: &ContractPlan| {
+            let read = |trial: &Trial| {
                 let transactions = Model::of(&trial.history).transactions;
-                SerialRun::of(&trial.history, plan, name, contract, &|record| {
+                SerialRun::of(&trial.history, plan, name, &|record| {
                     let transaction = transactions.of_record(record)?;
                     transactions.may_be_aborted(record).then_some(transaction.begun)
                 })
@@ -190,12 +190,11 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             let terms = match (failure(&first, name).or_else(of_second), saved(name)) {
                 (Some(terms), _) => terms,
                 (None, Some(contract)) => {
-                    Terms::new(plan, name, contract.clone(), &mut read(&first, contract))
+                    Terms::new(plan, name, contract.clone(), &mut read(&first))
                 }
                 (None, None) => {
-                    let serial = |known: &ContractPlan| [read(&first, known), read(&second, known)];
-                    let (proposal, mut run) =
-                        propose(plan, name, &planted, serial, |known| read(&backlog, known));
+                    let mut runs = [read(&first), read(&second)];
+                    let proposal = propose(plan, name, &planted, &mut runs, || read(&backlog));
                     inconclusive
                         .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
                     match proposal {
@@ -204,7 +203,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                         }
                         Proposal { rejection: Some(why), .. } => Terms::failed(why),
                         Proposal { contract, .. } => {
-                            Terms::new(plan, name, ContractPlan { slow, ..contract }, &mut run)
+                            Terms::new(plan, name, ContractPlan { slow, ..contract }, &mut runs[0])
                         }
                     }
                 }
