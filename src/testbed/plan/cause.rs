@@ -204,7 +204,7 @@ causes! {
     /// Retention deleted the record before retention.ms had passed, because the record's timestamp or the broker's
     /// clock or time index was wrong; or a broker deleted more records than an operator had requested.
     DeletedEarly =>
-        "Check the brokers' clocks, and after a power loss their time indexes. Set message.timestamp.type=LogAppendTime if the producers' timestamps are wrong.";
+        "Check the brokers' clocks and, after a power loss, their time indexes, or set message.timestamp.type=LogAppendTime if the producers' timestamps are wrong.";
     /// A replica was offline for longer than delete.retention.ms and missed a transaction marker, which its leader had
     /// removed by then. On that replica, the producer's next marker determines the outcome of the records.
     MarkerMissed =>
