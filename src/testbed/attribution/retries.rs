@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::{EventId, RecordId};
-use retrial_plan::{ContractPlan, longest_match};
+use retrial_plan::ContractPlan;
 
 use crate::{
     ids::{is_time, is_unmistakable, words},
@@ -33,15 +33,13 @@ pub(crate) fn retries<'l>(
     for write in ledger.writes.iter().rev() {
         let output = &write.output;
         let Some(record) = &output.record else { continue };
-        let mask = contract.and_then(|contract| longest_match(&contract.mask, &output.destination));
+        let mask = contract.map_or(&[][..], |contract| contract.mask_of(&output.destination));
         let fields = output.content.fields.iter();
         // Even in a masked field, these say which input a send is for.
         let named =
             fields.clone().flat_map(|field| words(&field.value)).filter(|word| ids.contains(word));
         let fields = fields
-            .filter(|field| {
-                !mask.is_some_and(|(_, mask)| is_masked(mask, &without_indices(&field.name)))
-            })
+            .filter(|field| !is_masked(mask, &without_indices(&field.name)))
             .map(|field| (&field.name, compared(&field.value)));
         let content = (BTreeSet::from_iter(named), BTreeSet::from_iter(fields));
         let equal = committed.entry((write.during, &output.destination, content)).or_default();

@@ -14,8 +14,7 @@ use retrial_history::{
     Breach, ContractSetup, EffectSetup, Field, Medium, OutputSetup, Question, Setup, Standing,
 };
 use retrial_plan::{
-    CausedOutput, ContractPlan, EffectKind, Plan, Untested, longest_match, matches_masked,
-    matches_pattern,
+    CausedOutput, ContractPlan, EffectKind, Plan, Untested, matches_masked, matches_pattern,
 };
 
 use crate::{
@@ -532,9 +531,7 @@ impl Destination {
             return Err(Standing::NotJudged(why));
         }
         let is_named = |written: &String| matches_masked(written, name);
-        let mask = longest_match(&contract.mask, name)
-            .map(|(_, fields)| fields.clone())
-            .unwrap_or_default();
+        let mask = contract.mask_of(name).to_vec();
         let causes = contract.causes.iter().filter(|cause| is_named(&cause.output));
         let templates = causes.cloned().map(|mut cause| {
             cause.content.retain(|field, _| !is_masked(&mask, field));

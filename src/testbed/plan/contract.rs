@@ -183,6 +183,11 @@ impl ContractPlan {
         required.is_none_or(|(other, _)| other.len() <= pattern.len()).then_some(reason)
     }
 
+    /// Returns the fields of an output that are not compared.
+    pub fn mask_of(&self, output: &str) -> &[String] {
+        longest_match(&self.mask, output).map_or(&[], |(_, fields)| fields)
+    }
+
     /// Returns what is required of an output.
     pub fn level_of(&self, output: &str) -> Option<Level> {
         let (_, level) = longest_match(&self.require, output)?;

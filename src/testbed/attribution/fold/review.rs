@@ -77,7 +77,8 @@ impl Subject {
                     events.push((write, ProgramEvent::Deviated { output, how, what: what.into() }));
                 }
                 (about, None) => {
-                    let (of, answer) = (self.name.clone(), propose::mask_line(destination, added));
+                    let of = self.name.clone();
+                    let answer = propose::mask_line(&destination.name, &destination.mask, &added);
                     let what = format!("{what} at {output}");
                     questions
                         .push((write, Question { of, about, outputs: vec![output], what, answer }));

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use retrial_plan::{ContractPlan, longest_match};
+use retrial_plan::ContractPlan;
 
+use super::mask_line;
 use crate::{
     ids::has_digit,
     items::{MASKED, is_masked, without_indices},
@@ -28,17 +29,17 @@ pub(super) fn possible_retry(run: &SerialRun, name: &str, given: &ContractPlan) 
     pairs.into_iter().rev().find_map(|[send, retry]| {
         let (send, retry) = (&send.output, &retry.output);
         let output = &send.destination;
-        let mask = longest_match(&given.mask, output).map_or(&[][..], |(_, fields)| fields);
+        let mask = given.mask_of(output);
         let changed = send.content.fields.iter().filter(|field| !retry.content.fields.contains(field));
         let changed = changed.map(|field| without_indices(&field.name));
         let changed = BTreeSet::from_iter(changed.filter(|field| !is_masked(mask, field)));
         (!changed.is_empty() && given.waiver(output).is_none()).then(|| {
             format!(
-                "it aborts `{}` at {output}, and then commits `{}`. If that is a retry, add `mask.{output:?} = {:?}` to \
+                "it aborts `{}` at {output}, and then commits `{}`. If that is a retry, add `{}` to \
                  [contract.{name}]. Otherwise the aborted record is lost",
                 send.content,
                 retry.content,
-                Vec::from_iter(mask.iter().chain(&changed)),
+                mask_line(output, mask, &Vec::from_iter(changed)),
             )
         })
     })

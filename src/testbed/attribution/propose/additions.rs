@@ -33,7 +33,7 @@ impl Proposer for Additions {
                 name.starts_with(Field::HEADERS)
                     || ATTEMPTS.iter().any(|mark| last_name(name).contains(mark))
             });
-        may_vary.then(|| (fields.clone(), mask_line(destination, fields)))
+        may_vary.then(|| (fields.clone(), mask_line(&destination.name, &destination.mask, &fields)))
     }
 
     fn alternatives(
@@ -48,9 +48,9 @@ impl Proposer for Additions {
     }
 }
 
-/// Returns the line of a contract that masks these fields too.
-pub(crate) fn mask_line(destination: &Destination, fields: Vec<String>) -> String {
-    format!("mask.{:?} = {:?}", destination.name, [destination.mask.clone(), fields].concat())
+/// Returns the line of a contract that adds these fields to the mask of an output.
+pub(crate) fn mask_line(output: &str, mask: &[String], added: &[String]) -> String {
+    format!("mask.{output:?} = {:?}", [mask, added].concat())
 }
 
 /// Returns the line of a contract that permits an alternative.

@@ -28,9 +28,7 @@ use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
 use retrial_history::Medium;
-use retrial_plan::{
-    CausedOutput, ContractPlan, Level, Plan, longest_match, matches_masked, matches_pattern,
-};
+use retrial_plan::{CausedOutput, ContractPlan, Level, Plan, matches_masked, matches_pattern};
 
 use self::outputs::{IS_NOT_GENERATED, Obstacle, Runs};
 pub(crate) use self::{
@@ -143,9 +141,7 @@ fn propose_split(
         {
             continue;
         }
-        let given_mask = longest_match(&contract.mask, output)
-            .map(|(_, fields)| fields.clone())
-            .unwrap_or_default();
+        let given_mask = contract.mask_of(output).to_vec();
         let proposer = Runs { runs, name: output, hint, is_printed, backlog: &|| &backlog };
         let mask = merged::mask(&contract, output, given_mask.clone());
         let mut found = match proposer.propose(mask) {
