@@ -361,11 +361,7 @@ impl Run {
             return Next::PollAgain;
         }
         self.busy = !delivered.is_empty();
-        let event = ProgramEvent::Polled { records: delivered.clone() };
-        let polled = self.app.recorder.record(None, event);
-        for Delivery { partition, offset, record: id } in delivered {
-            self.batch.push(PolledRecord { partition, offset, id, polled });
-        }
+        self.app.record_poll(delivered, &mut self.batch);
         self.next = next_offsets(&self.batch);
         if self.busy { Next::Step } else { Next::PollAgain }
     }
@@ -486,6 +482,15 @@ impl ConsumerApp {
     fn delivery(&self, partition: &TopicPartition, record: &ConsumerRecord) -> Delivery {
         let id = self.written.identify(partition, stored(record));
         Delivery { partition: partition.clone(), offset: record.offset, record: id }
+    }
+
+    /// Records the result of one poll in the history, and appends it to `batch`.
+    fn record_poll(&self, delivered: Vec<Delivery>, batch: &mut Vec<PolledRecord>) {
+        let event = ProgramEvent::Polled { records: delivered.clone() };
+        let polled = self.recorder.record(None, event);
+        for Delivery { partition, offset, record: id } in delivered {
+            batch.push(PolledRecord { partition, offset, id, polled });
+        }
     }
 }
 

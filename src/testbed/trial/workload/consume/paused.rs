@@ -3,7 +3,7 @@
 
 use std::{pin::pin, time::Duration};
 
-use super::{Next, Run, handle};
+use super::{Next, Run, handle, next_offsets};
 
 /// Timeout of a poll that returns no records.
 const SHORT_POLL: Duration = Duration::from_millis(100);
@@ -24,8 +24,6 @@ impl Run {
         let batch = std::mem::take(&mut self.batch);
         self.committed.1 += batch.len() as u64;
         let mut done = None;
-        // A newly assigned partition may deliver records before it is paused.
-        let mut more = Vec::new();
         {
             let mut work = pin!(async {
                 for record in &batch {
@@ -48,17 +46,20 @@ impl Run {
                     }
                 };
                 match polled {
+                    Ok(records) if records.is_empty() => {}
+                    // A newly assigned partition may deliver records before it is paused. Each poll is its own event, because
+                    // a rebalance may move the position before the next one.
                     Ok(records) => {
-                        more.extend(
-                            records.iter().map(|(at, record)| self.app.delivery(at, record)),
-                        );
+                        let delivered =
+                            records.iter().map(|(at, record)| self.app.delivery(at, record));
+                        self.app.record_poll(delivered.collect(), &mut self.batch);
                     }
                     Err(error) => self.app.recorder.error(&error),
                 }
             }
         }
-        if !more.is_empty() {
-            self.take(more);
+        if !self.batch.is_empty() {
+            self.next = next_offsets(&self.batch);
         }
         done.unwrap_or(Next::Step)
     }
