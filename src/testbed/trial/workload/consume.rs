@@ -361,7 +361,7 @@ impl Run {
             return Next::PollAgain;
         }
         self.busy = !delivered.is_empty();
-        self.app.record_poll(delivered, &mut self.batch);
+        self.batch = self.app.record_poll(delivered);
         self.next = next_offsets(&self.batch);
         if self.busy { Next::Step } else { Next::PollAgain }
     }
@@ -484,13 +484,14 @@ impl ConsumerApp {
         Delivery { partition: partition.clone(), offset: record.offset, record: id }
     }
 
-    /// Records the result of one poll in the history, and appends it to `batch`.
-    fn record_poll(&self, delivered: Vec<Delivery>, batch: &mut Vec<PolledRecord>) {
+    /// Records the result of one poll in the history, and returns its records.
+    fn record_poll(&self, delivered: Vec<Delivery>) -> Vec<PolledRecord> {
         let event = ProgramEvent::Polled { records: delivered.clone() };
         let polled = self.recorder.record(None, event);
-        for Delivery { partition, offset, record: id } in delivered {
-            batch.push(PolledRecord { partition, offset, id, polled });
-        }
+        let batch = delivered.into_iter().map(|Delivery { partition, offset, record: id }| {
+            PolledRecord { partition, offset, id, polled }
+        });
+        batch.collect()
     }
 }
 

@@ -52,7 +52,7 @@ impl Run {
                     Ok(records) => {
                         let delivered =
                             records.iter().map(|(at, record)| self.app.delivery(at, record));
-                        self.app.record_poll(delivered.collect(), &mut self.batch);
+                        self.batch.extend(self.app.record_poll(delivered.collect()));
                     }
                     Err(error) => self.app.recorder.error(&error),
                 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use retrial_client::ShareConsumer;
 use retrial_env::Env;
-use retrial_history::{Delivery, ProgramEvent, Settlement};
+use retrial_history::{ProgramEvent, Settlement};
 use retrial_machines::Exit;
 use retrial_plan::{LoopStep, OnError};
 
@@ -90,12 +90,7 @@ impl Run {
         if std::mem::replace(&mut self.busy, !records.is_empty()) || self.busy {
             let records: Vec<_> =
                 records.iter().map(|it| self.app.delivery(&it.partition, &it.record)).collect();
-            let polled =
-                self.app.recorder.record(None, ProgramEvent::Polled { records: records.clone() });
-            let batch = records.into_iter().map(|Delivery { partition, offset, record }| {
-                PolledRecord { partition, offset, id: record, polled }
-            });
-            self.batch = batch.collect();
+            self.batch = self.app.record_poll(records);
         }
         if self.busy { Next::Step } else { Next::PollAgain }
     }
