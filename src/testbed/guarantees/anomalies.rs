@@ -114,6 +114,8 @@ anomalies! {
     Skipped { poll: &'a Event, record: &'a Delivery, position: (Offset, EventId), offsets: Vec<Offset> }
     /// The group never received the record, and a member set this position past it.
     StartedPast { record: Required<'a>, position: &'a Event }
+    /// The group never received the record, and a member was past it after this event, without having started there.
+    StayedPast { record: Required<'a>, position: &'a Event }
     /// Two different records were observed at one offset, each at its event.
     OffsetReused { place: Place<'a>, first: (&'a RecordId, EventId), second: (&'a RecordId, EventId) }
     /// A poll returned a record, and a later event showed another one at its offset, or none.

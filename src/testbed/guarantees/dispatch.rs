@@ -6,7 +6,8 @@ use retrial_plan::Guarantee;
 
 use crate::check::{Check, Unknown};
 use crate::{
-    delivery, logs, outputs, ownership, progress, reads, shares, transactions, work_order, writes,
+    delivery, logs, outputs, ownership, progress, reads, shares, skips, transactions, work_order,
+    writes,
 };
 
 /// Checks one guarantee for a group, reader, topic, partition or producer. Returns `None` for the guarantees that are
@@ -59,7 +60,7 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         ProcessedInOrder => work_order::processed_in_order,
         TopicOrder => work_order::topic_order,
         MonotonicPolls => reads::monotonic_polls,
-        NoSkip => reads::no_skip,
+        NoSkip => skips::no_skip,
         OffsetsAgree => reads::offsets_agree,
         CommittedReadsStable => reads::committed_reads_stable,
         PositionsFollowCommits => progress::positions_follow_commits,

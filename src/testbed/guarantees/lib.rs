@@ -11,7 +11,8 @@
 //! | `required` | which records a group must process |
 //! | `delivery` | `processed-*`, `effect-*`, `surviving-records-processed`, `no-commit-passes-unprocessed` |
 //! | `work_order` | `effects-in-key-order`, `processed-in-order`, `topic-order` |
-//! | `reads` | `monotonic-polls`, `no-skip`, `offsets-agree`, `committed-reads-stable` |
+//! | `reads` | `monotonic-polls`, `offsets-agree`, `committed-reads-stable` |
+//! | `skips` | `no-skip` |
 //! | `progress` | `positions-follow-commits`, `lag-drains`, `group-settles` |
 //! | `ownership` | `one-owner`, `zombies-cannot-commit`, `only-moved-partitions-stop`, `static-members-keep-partitions` |
 //! | `logs` | `acked-records-survive`, `no-duplicate-append`, `partition-order`, `key-order` |
@@ -35,6 +36,7 @@ mod reads;
 mod requests;
 mod required;
 mod shares;
+mod skips;
 mod transactions;
 mod work_order;
 mod writes;

@@ -34,7 +34,8 @@ fn logged<'a>(
 /// of all its replicas were wiped.
 ///
 /// *Excludes* `acks-zero`, `deleted-by-policy`, `after-read-back`, and the records that compaction may remove:
-/// `superseded-by-compaction`, `tombstone-expired`, `uncommitted-transaction`.
+/// `superseded-by-compaction`, `tombstone-expired`, `uncommitted-transaction`. Neither a deletion nor a compaction
+/// excuses a record that a truncation had removed.
 ///
 /// *Does not check* the copies on followers, or whether a record's transaction is committed.
 pub(crate) fn acked_records_survive<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
@@ -61,6 +62,9 @@ pub(crate) fn is_lost(model: &Model<'_>, acked: &Acked<'_>) -> Result<bool, Exem
     }
     if model.is_leaderless(acked.partition) {
         return Ok(model.wipes(acked.partition, acked.event).is_some());
+    }
+    if model.is_truncated(acked) && !model.is_after_read_back(acked) {
+        return Ok(true);
     }
     let is_deleted = model.partitions.at(acked.partition, acked.event).is_deleted();
     if is_deleted || model.logs.get(acked.partition).is_none_or(|log| acked.offset < log.start) {

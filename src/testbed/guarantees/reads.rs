@@ -1,20 +1,19 @@
 //! Guarantees about the records that polls return.
 
-use retrial_history::{ClientEvent, Delivery, Event, EventId, PositionReason, RecordId};
+use retrial_history::{Delivery, Event, EventId, RecordId};
 use retrial_model::{Acked, Model, may_remove};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedMap};
-use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
+use rustc_hash::FxHashMap as HashMap;
 
-use crate::anomalies::{Logged, OffsetReused, Place, ReadVanished, Rewound, Skipped};
-use crate::anomalies::{StartedPast, Survival};
-use crate::{check::Check, progress, required};
+use crate::anomalies::{Logged, OffsetReused, Place, ReadVanished, Rewound};
+use crate::{check::Check, progress};
 
 /// A poll, a record that it returned, and the consumer's position before it, if any, with the event that set that
 /// position.
 type Read<'a> = (&'a Event, &'a Delivery, Option<(Offset, EventId)>);
 
-fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<Item = Read<'a>> {
+pub(crate) fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<Item = Read<'a>> {
     model.group(group).polls.iter().flat_map(move |poll| {
         let mut in_poll = SortedMap::new();
         poll.kind.polled().iter().map(move |record| {
@@ -41,64 +40,6 @@ pub(crate) fn monotonic_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check
         rewound.extend(position.map(|position| Rewound { poll, record, position }));
     }
     check.with(rewound)
-}
-
-/// `no-skip`: the group skips no record.
-///
-/// *Examines* every delivered record for a preceding gap in which the log has readable records, and every
-/// [required](required::records) record that the group never received although a member started past it.
-///
-/// *Excludes* `application-seek`.
-///
-/// *Does not check* records that Kafka lost, or those that the group has not reached: `processed-at-least-once` does.
-pub(crate) fn no_skip<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
-    Check::at_end(model, || {
-        let mut check = Check::default();
-        let mut skipped = Vec::new();
-        let mut in_gaps = HashSet::default();
-        for (poll, record, position) in reads(model, group) {
-            check.checked += 1;
-            let Some(position) = position.filter(|(next, _)| *next < record.offset) else {
-                continue;
-            };
-            let Some(log) = model.logs.get(&record.partition) else { continue };
-            let gap = log.between(position.0, record.offset).iter().map(|it| it.offset);
-            let offsets: Vec<_> =
-                gap.filter(|it| model.may_read(group, &record.partition, *it)).collect();
-            in_gaps.extend(offsets.iter().map(|offset| (&record.partition, *offset)));
-            skipped.extend((!offsets.is_empty()).then_some(Skipped {
-                poll,
-                record,
-                position,
-                offsets,
-            }));
-        }
-        let mut passed = Vec::new();
-        for record in required::records(model, group).flatten() {
-            let Acked { partition, offset, record: id, event } = *record.acked;
-            if record.survival == Survival::Lost
-                || model.consumption.entry(group, partition, offset, Some(id)).is_some()
-                || in_gaps.contains(&(partition, offset))
-            {
-                continue;
-            }
-            let timeline = model.partitions.at(partition, event);
-            let mut positions = model.positions_in(group, partition, timeline);
-            match positions.find_map(|it| Some((it, starts_after(it, offset)?))) {
-                Some((_, PositionReason::Seek)) => check.exclude(Exemption::ApplicationSeek),
-                Some((position, _)) => passed.push(StartedPast { record, position }),
-                None => {}
-            }
-        }
-        check.with(passed).with(skipped)
-    })
-}
-
-fn starts_after(position: &Event, record: Offset) -> Option<PositionReason> {
-    match position.kind.client()? {
-        ClientEvent::PositionSet { offset, why, .. } => (*offset > record).then_some(*why),
-        _ => None,
-    }
 }
 
 /// `offsets-agree`: all clients see the same record at an offset, and committed offsets are not lost.
@@ -151,11 +92,13 @@ pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> 
 pub(crate) fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
-        let mut firsts: HashMap<Place<'_>, (&RecordId, &Event)> = HashMap::default();
+        let end = model.last_event().map(|event| event.id).unwrap_or_default();
+        let mut firsts = HashMap::default();
         let mut vanished = Vec::new();
         for (poll, Delivery { partition, offset, .. }, id) in model.delivered_to(group) {
             let place = (partition, *offset);
-            let timeline = model.partitions.at(partition, model.present_since(id, poll.id));
+            let since = model.present_since(id, poll.id);
+            let timeline = model.partitions.at(partition, since);
             let log = model
                 .logs
                 .get(partition)
@@ -163,17 +106,19 @@ pub(crate) fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -
             let there = log.and_then(|log| log.at(*offset)?.id.as_ref());
             let read = Acked { record: id, partition, offset: *offset, event: poll.id };
             let kept = match log {
+                None if model.is_truncated(&Acked { event: since, ..read }) => Ok(end),
                 None => Err(Exemption::DeletedByPolicy),
                 Some(_) if there.is_none() && may_remove(model, &read) => {
                     Err(Exemption::SupersededByCompaction)
                 }
-                Some(log) => Ok(log),
+                Some(log) => Ok(log.event),
             };
-            let Some(log) = check.examine(kept) else { continue };
-            let (first, first_poll) = *firsts.entry(place).or_insert((id, poll));
+            let Some(observed) = check.examine(kept) else { continue };
+            let (first, first_poll) =
+                *firsts.entry((place, timeline.created())).or_insert((id, poll));
             let now = match first != id {
                 true => (Some(id), poll.id),
-                false if there != Some(id) && first_poll.id == poll.id => (there, log.event),
+                false if there != Some(id) && first_poll.id == poll.id => (there, observed),
                 false => continue,
             };
             vanished.push(ReadVanished {

@@ -1,7 +1,7 @@
 //! Defines which records a group must process.
 
 use retrial_history::{TransactionOutcome, TransactionResult};
-use retrial_model::{Acked, Model, has_old_value, tombstone_removal};
+use retrial_model::{Acked, Model, has_old_value, is_part_of, tombstone_removal};
 use retrial_plan::Exemption;
 use retrial_types::Offset;
 use rustc_hash::FxHashSet as HashSet;
@@ -25,9 +25,23 @@ pub(crate) fn records<'a>(
     model: &'a Model<'a>,
     group: &'a str,
 ) -> impl Iterator<Item = Result<Required<'a>, Exemption>> {
+    let setup = &model.history.setup;
+    let is_program = setup.groups.get(group).is_some_and(|group| group.program);
+    with_unconfirmed(model, group, move |producer| {
+        let is_server = || setup.servers.iter().any(|server| is_part_of(producer, server));
+        is_program && (model.is_program(producer) || is_server())
+    })
+}
+
+/// Like [`records`], with the unacknowledged records in the logs of those producers for which `counts` is true.
+pub(crate) fn with_unconfirmed<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    counts: impl Fn(&str) -> bool,
+) -> impl Iterator<Item = Result<Required<'a>, Exemption>> {
     let topics = model.topics_of(group);
-    let is_program = model.history.setup.groups.get(group).is_some_and(|group| group.program);
-    let unconfirmed = if is_program { &model.unconfirmed[..] } else { &[] };
+    let unconfirmed: Vec<_> =
+        model.unconfirmed.iter().filter(|logged| counts(&logged.record.producer)).collect();
     let located: HashSet<_> = unconfirmed.iter().map(|logged| logged.record).collect();
     let others = model.acked.iter().filter(move |acked| !located.contains(acked.record));
     let in_topics = others.chain(unconfirmed).filter(move |acked| {
@@ -46,6 +60,7 @@ fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Surviva
     }
     if model.history.setup.groups[group].reader
         && model.first_position(group, partition, timeline).is_none_or(|first| offset < first)
+        && !model.carries_position(group, partition, timeline)
     {
         return Err(Exemption::OutsideAssignment);
     }
@@ -70,6 +85,10 @@ fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Surviva
         return is_needed.then_some(Survival::Deleted(removal)).ok_or(Exemption::TombstoneExpired);
     }
     match timeline.deletion_of(offset) {
+        Some(_) if model.is_truncated(acked) => Ok(Survival::Lost),
+        Some(deletion) if model.carries_position(group, partition, timeline) => {
+            Ok(Survival::Deleted(deletion))
+        }
         Some(deletion) => match model.log_start_at_first_position(group, partition, timeline) {
             Some(began) if offset >= began => Ok(Survival::Deleted(deletion)),
             _ => Err(Exemption::DeletedBeforeStart),

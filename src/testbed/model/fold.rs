@@ -11,7 +11,6 @@ use retrial_plan::EffectKind;
 use retrial_types::{Offset, SortedMap, TopicPartition, node_id};
 use rustc_hash::FxHashMap as HashMap;
 
-use crate::clients::is_part_of;
 use crate::records::{Acked, FinalLog};
 use crate::shares::ShareGroup;
 use crate::timelines::{END, Output, Timelines};
@@ -412,18 +411,13 @@ impl<'a> Model<'a> {
     }
 
     fn find_unconfirmed(&mut self) {
-        if !self.history.setup.groups.values().any(|group| group.program) {
-            return;
-        }
-        let servers = &self.history.setup.servers;
-        let is_server = |client: &str| servers.iter().any(|server| is_part_of(client, server));
         for (&partition, log) in &self.logs {
             for LoggedRecord { id, offset, .. } in log.records {
                 if let Some(record) = id
                     && self.ack_of(record).is_none_or(|acked| acked.offset < Offset(0))
-                    && (self.is_program(&record.producer) || is_server(&record.producer))
-                    && let Some(event) = self.sent(record)
+                    && let Some(sent) = self.sent(record)
                 {
+                    let event = sent.max(self.partitions.last(partition).created());
                     self.unconfirmed.push(Acked { record, partition, offset: *offset, event });
                 }
             }

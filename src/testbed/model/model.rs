@@ -37,8 +37,8 @@ pub struct Model<'a> {
     pub send_ends: Vec<&'a Event>,
     /// The acknowledged sends.
     pub acked: Vec<Acked<'a>>,
-    /// The records of real programs that are in a final log, although no response gave their offset. Each has its place in
-    /// that log, and the event of its send.
+    /// The records that are in a final log, although no response gave their offset. Each has its place in
+    /// that log, and the event of its send, or of the partition's creation if that is later.
     pub unconfirmed: Vec<Acked<'a>>,
     /// Each client with the partitions to which it has sent, and the acknowledgements that it received from them.
     pub(crate) targets: SortedMap<(&'a NodeName, &'a TopicPartition), Vec<EventId>>,

@@ -743,6 +743,16 @@ const LOST: &str = "
     billing/1 processes 2=till#2
     log 0=till#0 1=till#1 2=till#2
     = topic-deleted billing processed-at-least-once no-skip 0@0 0@1
+    * billing/1 starts 2 committed =>
+    = topic-deleted billing no-skip 0@0 0@1
+    A reader sets no position in the new topic, but it has the partition.
+    * shop acks 0..1 => is-a-reader; shop acks 0..1
+    * billing/1 commits 2; billing/1 starts 2 committed =>
+    = topic-deleted billing processed-at-least-once no-skip 0@0 0@1
+    The group had started before these records were deleted.
+    * billing/1 starts 2 committed =>
+    * log 0=till#0 1=till#1 2=till#2 => b1 leads 0@0; b1 expires 2; log start=2 2=till#2
+    = topic-deleted billing processed-at-least-once no-skip 0@0 0@1
 
     # an acknowledgement arrives after the topic was recreated
     c makes b1

@@ -25,7 +25,7 @@ const CASES: &str = "
     b1 compacts 3
     wait 60000
     b1 compacts 3
-    log 1
+    log 1 end=3
     = holds orders acked-records-survive
     ! holds: 1 record checked without faults; 1 excluded (superseded-by-compaction); 1 excluded (tombstone-expired)
     * log 1 => log orders-0@ end=3

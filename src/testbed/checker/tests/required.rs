@@ -75,7 +75,7 @@ const CASES: &str = "
     b1 compacts 3
     wait 60000
     b1 compacts 3
-    log 1
+    log 1 end=3
     = deleted-before-read billing processed-at-least-once 0@2
     - b1 compacted orders-0, where 2 had no value
     = excluded eraser acked-records-survive

@@ -13,6 +13,7 @@ use retrial_model::{Acked, Commit, Entry, PartitionTimeline, first_after};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
+use super::evidence_of;
 use super::lost::why_lost;
 use super::transactions::{why_aborted_despite_commit, why_without_effect};
 use crate::case::Case;
@@ -66,8 +67,14 @@ pub(crate) fn why_unprocessed<'a>(
         (Some(delivered), _) => why_not_completed(case, group, place, delivered, commit.as_ref()),
         (None, Some(commit)) => {
             let lost = lost_before(case, required.acked, commit.event);
-            if let Some(lost) = lost.or_else(|| lost_in_place(case, group, place, commit.event)) {
-                return (Missed { cause: Some(lost.cause), replaced: true, ..missed }, None);
+            let lost = lost.or_else(|| lost_in_place(case, group, place, commit.event));
+            // A commit of an earlier record at this offset was not premature, even if no election is known.
+            let is_reused = timeline
+                .reuse_of(place.1, commit.event)
+                .is_some_and(|append| append < required.acked.event);
+            if lost.is_some() || is_reused {
+                let cause = Some(lost.map_or(Cause::Unexplained, |lost| lost.cause));
+                return (Missed { cause, replaced: true, ..missed }, None);
             }
             Some((why_passed_unread(case, group, place.0, commit), None))
         }
@@ -145,7 +152,7 @@ pub(crate) fn lost_before(
     case.invariants.replicas.lost_by_election(case, acked.partition, acked.offset, commit)
 }
 
-/// Returns how the log lost a different record that the group had received at this offset before `passed`.
+/// Returns how the log lost a different record that the group had received or passed at this offset before `passed`.
 ///
 /// After two successive unclean elections the first leader's records are back in the log. KIP-320 does not rewind a
 /// consumer to them: the leader responds with the end offset of an earlier epoch than the position's, and the consumer
@@ -156,11 +163,17 @@ fn lost_in_place(
     (partition, offset): (&TopicPartition, Offset),
     passed: EventId,
 ) -> Option<LostByElection> {
-    let created = case.partitions.at(partition, passed).created();
-    let entries = case.consumption.group(group)?.get(partition)?.get(&offset)?;
-    let polls = entries.iter().flat_map(|entry| &entry.delivered);
-    let poll = polls.filter(|poll| (created..passed).contains(*poll)).max()?;
-    case.invariants.replicas.lost_by_election(case, partition, offset, *poll)
+    let timeline = case.partitions.at(partition, passed);
+    let created = timeline.created();
+    let entries = case.consumption.group(group).and_then(|seen| seen.get(partition)?.get(&offset));
+    let polls = entries.into_iter().flatten().flat_map(|entry| &entry.delivered);
+    let poll = polls.copied().filter(|poll| (created..passed).contains(poll)).max();
+    // A member gets past a transaction marker, or the records before its start, without a delivery.
+    let reuse = timeline.reuse_of(offset, created).filter(|&append| {
+        let mut positions = case.positions_of_members(group, partition);
+        append < passed && positions.any(|position| position.at(append) >= Some(&Some(offset)))
+    });
+    case.invariants.replicas.lost_by_election(case, partition, offset, poll.or(reuse)?)
 }
 
 /// Returns why a commit passed a record that was not yet completed. `delivered` is the last poll before it that
@@ -211,6 +224,23 @@ pub(crate) fn why_started_past(
             cause => cause,
         },
         (None, None) => Cause::Unexplained,
+    }
+}
+
+/// Returns why a member was past a record that the group had not received, without having started there.
+pub(crate) fn why_stayed_past(
+    case: &Case<'_>,
+    group: &str,
+    place: (&TopicPartition, Offset),
+    timeline: &PartitionTimeline,
+) -> Reason {
+    match lost_in_place(case, group, place, timeline.deleted_before(END).unwrap_or(END)) {
+        Some(lost) => Reason::new(lost.cause, lost.why),
+        None if case.carries_position(group, place.0, timeline) => {
+            let created = evidence_of(case, case.history.event(timeline.created()));
+            Reason::new(Cause::TopicDeleted, [created])
+        }
+        None => Cause::Unexplained.into(),
     }
 }
 

@@ -14,8 +14,8 @@ use crate::causes::{
     Completion, Missed, Repetition, RepetitionCause, describe_end, describe_event,
     describe_stopped, evidence_of, or_overtaking, stored_as_pending, stored_work, why_committed,
     why_copies_done, why_dropped_by_program, why_lost_first, why_output_differs,
-    why_output_missing, why_repeated_work, why_row_missing, why_stalled, why_unprocessed,
-    why_value_recurs,
+    why_output_missing, why_repeated_work, why_row_missing, why_stalled, why_stayed_past,
+    why_unprocessed, why_value_recurs,
 };
 
 pub(super) fn verb(measure: Measure) -> &'static str {
@@ -245,6 +245,20 @@ impl<'i, 'a> Describer<'i, 'a> {
         let Reason { cause, mut why } = match cause {
             Some(cause) => cause.into(),
             None => match why_stalled(self.case, self.group, (partition, offsets[0])) {
+                // The group has processed the last record, so it is past these: by a new position, or a stale one.
+                Reason { cause: Cause::NotCommitted, .. } if delivered.is_none() => {
+                    let timeline = self.case.partitions.last(partition);
+                    let mut positions = self.case.positions_in(self.group, partition, timeline);
+                    match positions.any(|position| timeline.is_current(offsets[0], position.id)) {
+                        true => Cause::Unexplained.into(),
+                        false => why_stayed_past(
+                            self.case,
+                            self.group,
+                            (partition, offsets[0]),
+                            timeline,
+                        ),
+                    }
+                }
                 // A commit would not have brought the missing work about.
                 Reason { cause: Cause::NotCommitted, .. }
                     if self.case.runs_programs(self.group) =>

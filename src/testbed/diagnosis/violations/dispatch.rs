@@ -50,6 +50,7 @@ fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -
         Rewound(all) => all.iter().map(|it| reads::rewound(case, it)).collect(),
         Skipped(all) => all.iter().map(reads::skipped).collect(),
         StartedPast(all) => reads::started_past(case, of, all),
+        StayedPast(all) => reads::stayed_past(case, of, all),
         OffsetReused(all) => reads::offsets_reused(case, all),
         ReadVanished(all) => reads::vanished(case, all),
         ForeignCommit(all) => all.iter().map(|it| groups::foreign_commit(of, it)).collect(),

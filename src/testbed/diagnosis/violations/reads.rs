@@ -2,16 +2,18 @@
 
 use retrial_guarantees::{
     DeliveredOutOfOrder, DoneOutOfOrder, Logged, OffsetReused, ReadVanished, Rewound, Skipped,
-    StartedPast,
+    StartedPast, StayedPast,
 };
 use retrial_history::ClientEvent;
-use retrial_invariants::{Evidence, GroupedViolations, Violation, at, ranges};
+use retrial_invariants::{Evidence, GroupedViolations, Reason, Violation, at, ranges};
 use retrial_model::Acked;
 use retrial_plan::Cause;
 
 use super::logs::{actual_content, original, place_of};
 use crate::case::Case;
-use crate::causes::{evidence_of, why_done_late, why_out_of_order, why_started_past, why_vanished};
+use crate::causes::{
+    evidence_of, why_done_late, why_out_of_order, why_started_past, why_stayed_past, why_vanished,
+};
 
 pub(super) fn rewound(case: &Case<'_>, anomaly: &Rewound<'_>) -> Violation {
     let Rewound { poll, record, position: (next, since) } = *anomaly;
@@ -60,13 +62,52 @@ pub(super) fn started_past(
             let started =
                 format!("{} started {partition} at offset {start} ({why})", position.node);
             Violation::new("poll-skip", format!("{group} skipped {place}"), cause)
-                .because(acked, format!("{place} was acknowledged"))
+                .with([existence(case, record.acked)])
                 .because(position.id, started)
                 .with(turn.map(|id| evidence_of(case, case.history.event(id))))
                 .of([place])
         });
     }
     grouped.into_violations()
+}
+
+pub(super) fn stayed_past(case: &Case<'_>, group: &str, all: &[StayedPast<'_>]) -> Vec<Violation> {
+    let mut grouped = GroupedViolations::new();
+    for &StayedPast { record, position } in all {
+        let Acked { partition, offset, event, .. } = *record.acked;
+        let timeline = case.partitions.at(partition, event);
+        let Reason { cause, why } = why_stayed_past(case, group, (partition, offset), timeline);
+        let place = at(partition, offset);
+        grouped.add((partition, position.id, cause), place.clone(), || {
+            let node = &position.node;
+            let mut polled = position.kind.polled().iter();
+            let says =
+                match polled.find(|read| read.partition == *partition && read.offset > offset) {
+                    Some(read) if timeline.is_current(offset, position.id) => {
+                        format!("{node} received offset {} next", read.offset)
+                    }
+                    _ => format!(
+                        "{node} was past offset {offset} of the earlier log, and kept its position"
+                    ),
+                };
+            Violation::new("poll-skip", format!("{group} skipped {place}"), cause)
+                .with(why)
+                .with([existence(case, record.acked)])
+                .because(position.id, says)
+                .of([place])
+        });
+    }
+    grouped.into_violations()
+}
+
+/// Returns the acknowledgement of a record, or the final log if no acknowledgement gave its offset.
+fn existence(case: &Case<'_>, record: &Acked<'_>) -> Evidence {
+    let place = at(record.partition, record.offset);
+    let is_acked = case.ack_of(record.record).is_some_and(|acked| acked.offset == record.offset);
+    match case.logs.get(record.partition) {
+        Some(log) if !is_acked => Evidence::new(log.event, format!("the log holds {place}")),
+        _ => Evidence::new(record.event, format!("{place} was acknowledged")),
+    }
 }
 
 pub(super) fn offsets_reused(case: &Case<'_>, all: &[OffsetReused<'_>]) -> Vec<Violation> {

@@ -7,8 +7,9 @@ use retrial_history::{
 };
 use retrial_types::{Offset, TopicPartition};
 
+use crate::timelines::{PartitionTimeline, Timeline};
 use crate::{clients::machine_of, index::within};
-use crate::{groups::GroupLog, model::Model, timelines::PartitionTimeline};
+use crate::{groups::GroupLog, model::Model};
 
 impl<'a> Model<'a> {
     /// Returns the events of a group; they are empty for an unknown name.
@@ -114,6 +115,30 @@ impl<'a> Model<'a> {
     ) -> impl Iterator<Item = &'a Event> + use<'i, 'a> {
         let all = self.positions.get(&(group, partition)).into_iter().flatten().copied();
         all.filter(|event| timeline.existed_at(event.id))
+    }
+
+    /// Returns the position in the partition over time, for each member of the group that has had one.
+    pub fn positions_of_members(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+    ) -> impl Iterator<Item = &Timeline<Option<Offset>>> {
+        let members =
+            self.history.setup.groups.get(group).into_iter().flat_map(|group| &group.members);
+        members.filter_map(|member| self.consumers.get(&**member)?.positions.get(partition))
+    }
+
+    /// True if a member still had a position in an earlier topic of the same name when this partition was created.
+    pub fn carries_position(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        timeline: &PartitionTimeline,
+    ) -> bool {
+        self.partitions.is_recreated(partition, timeline)
+            && self
+                .positions_of_members(group, partition)
+                .any(|position| matches!(position.at(timeline.created()), Some(Some(_))))
     }
 
     /// Returns the first position that a member of the group set during this lifetime of the partition.

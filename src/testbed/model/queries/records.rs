@@ -117,6 +117,15 @@ impl<'a> Model<'a> {
         there == Some(acked.record)
     }
 
+    /// True if a truncation removed the record, even if retention or an operator has deleted its offset since.
+    pub fn is_truncated(&self, acked: &Acked<'_>) -> bool {
+        let Acked { record, partition, offset, event } = *acked;
+        let timeline = self.partitions.at(partition, event);
+        let log = self.logs.get(partition).filter(|_| timeline.deletion_of(offset).is_none());
+        log.is_some_and(|log| log.has_replaced(offset, Some(record)))
+            || (timeline.reuse_of(offset, event).is_some() && !self.is_in_log(acked))
+    }
+
     /// True if the topic is compacted and a later record has the same key.
     pub fn is_superseded(&self, acked: &Acked<'a>) -> bool {
         // Most trials have no compacted topic and need no look-up per record.

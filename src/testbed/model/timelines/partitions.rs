@@ -58,6 +58,10 @@ pub struct PartitionTimeline {
     pub awaits_isr_change: Timeline<bool>,
     /// The start of the log each time that retention or an operator moved it, ascending.
     starts: Timeline<Offset>,
+    /// The leader epoch and the end offset of the last batch that no deposed leader appended.
+    head: Option<(i32, Offset)>,
+    /// The base offset of each batch that was appended below that end, and so after a truncation.
+    reuses: Timeline<Offset>,
 }
 
 impl PartitionTimeline {
@@ -114,8 +118,14 @@ impl PartitionTimeline {
     fn apply_to_log(&mut self, event: &Event, change: &LogChange) {
         if let Some((_, end)) = event.kind.log_end() {
             self.log(&event.node).end.set(event.id, end);
-            if matches!(change, LogChange::Appended { .. }) {
+            if let LogChange::Appended { base_offset, epoch, .. } = *change {
                 self.appended.set(event.id, end);
+                if self.head.is_none_or(|(latest, _)| latest <= epoch)
+                    && let Some((_, earlier)) = self.head.replace((epoch, end))
+                    && base_offset < earlier
+                {
+                    self.reuses.set(event.id, base_offset);
+                }
             }
         }
         match change {
@@ -160,6 +170,18 @@ impl PartitionTimeline {
     /// Returns the event at which retention or an operator deleted the record, if one did.
     pub fn deletion_of(&self, offset: Offset) -> Option<EventId> {
         self.expiry_of(offset).or(self.deleted)
+    }
+
+    /// Returns the first append after `since` to a log that was truncated to the offset or below, unless the offset had
+    /// been deleted by then.
+    pub fn reuse_of(&self, offset: Offset, since: EventId) -> Option<EventId> {
+        let (reuse, _) = *self.reuses.during(since..).iter().find(|(_, base)| *base <= offset)?;
+        self.deletion_of(offset).is_none_or(|deletion| reuse < deletion).then_some(reuse)
+    }
+
+    /// True if it existed at the event, and the offset has not been reused since.
+    pub fn is_current(&self, offset: Offset, event: EventId) -> bool {
+        self.existed_at(event) && self.reuse_of(offset, event).is_none()
     }
 
     /// True if it existed at the event.
