@@ -237,7 +237,7 @@ pub fn entries() -> Vec<Entry> {
         "43" "stale-offset-rewind" STORING_MEMBERS, &[Guarantee::LagDrains], |plan| set(plan, "late-stored-offsets", "kept");
         "45" "offsets-expired-under-live-group" IDLE_MEMBERS, &[Guarantee::PositionsFollowCommits], |plan| set(plan, "offset-expiry", "from-commit");
         "46" "reset-latest-skips" DELIVERY, SKIPPED, |plan| plan.groups.values_mut().for_each(|group| group.config.extend(config(&[("auto.offset.reset", "latest")])));
-        "47" "silent-truncation-skip" TRUNCATED_MEMBERS, SKIPPED, |plan| set(plan, "truncation-detection", "off");
+        "47" "silent-truncation-skip" TRUNCATED_MEMBERS, &[Guarantee::NoSkip], |plan| set(plan, "truncation-detection", "off");
     }
 }
 

@@ -109,7 +109,7 @@ pub const TRUNCATED_MEMBERS: Campaign = Campaign {
     name: "members-truncated",
     claim: "a group skips no record that remains in the log after one unclean election",
     strategy: || {
-        let mut plan = plan(30_000, 2, &[Guarantee::ProcessedAtLeastOnce]);
+        let mut plan = plan(30_000, 2, &[Guarantee::NoSkip, Guarantee::SurvivingRecordsProcessed]);
         plan.cluster.config.extend(config(&[
             ("unclean.leader.election.enable", "true"),
             ("broker.session.timeout.ms", "2000"),
