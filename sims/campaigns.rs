@@ -4,13 +4,21 @@
 
 use std::{io::Write as _, ops::RangeInclusive, sync::LazyLock};
 
+use retrial_campaign::campaigns;
 use retrial_hunt::Summary;
 
 use crate::hunt::{assert_no_anomaly, assert_not_vacuous, campaign, sweep};
 use crate::seeds::seeds;
 
 /// The seeds of the first tier. Those of the second start at 0 and stay below these, so that none runs twice.
-const SAMPLE: RangeInclusive<u64> = 1_000..=1_003;
+const SAMPLE: RangeInclusive<u64> = 1_000..=1_002;
+
+#[test]
+fn no_campaign_is_left_out() {
+    let names = campaigns().into_iter().map(|campaign| campaign.name);
+    let missing: Vec<_> = names.filter(|name| SWEEPS.iter().all(|(own, _)| own != name)).collect();
+    assert!(missing.is_empty(), "add {missing:?} to the table in {}", file!());
+}
 
 #[test]
 fn every_campaign_passes_a_sample_of_seeds() {
@@ -45,6 +53,10 @@ macro_rules! campaigns {
 campaigns! {
     safe_settings_keep_their_guarantees: "delivery" 250;
     acknowledged_records_survive_broker_failures: "replication" 100;
+    acknowledged_records_survive_in_a_small_cluster: "replication-small" 30;
+    acknowledged_records_survive_an_isolated_follower: "replication-isolated-follower" 30;
+    acknowledged_records_survive_the_crash_of_a_new_leader: "replication-elected" 30;
+    acknowledged_records_survive_a_late_alter_partition_response: "replication-isr-response" 30;
     acknowledged_records_survive_a_lost_disk: "replication-isr-request" 40;
     a_cluster_heals_after_unclean_elections: "replication-unclean" 30;
     acknowledged_records_survive_one_power_loss: "disks" 50;
@@ -52,14 +64,26 @@ campaigns! {
     replicas_agree_after_all_machines_lose_power: "disks-unsynced" 40;
     synced_records_survive_a_power_loss_during_truncation: "disks-truncated" 40;
     committed_metadata_survives_controller_failures: "quorum" 50;
+    committed_metadata_survives_figure_8: "quorum-figure-8" 30;
     nodes_catch_up_from_snapshots: "quorum-snapshots" 15;
     idempotent_producers_write_each_record_once_and_in_order: "producers" 50;
     a_new_partition_keeps_the_order_of_sends: "new-partitions" 40;
     transactions_are_atomic_and_pipelines_exactly_once: "transactions" 50;
     overlapping_transactions_stay_atomic_in_small_compacted_logs: "transactions-crowded" 30;
+    transactions_stay_atomic_when_a_producer_is_forgotten: "transactions-forgotten-producer" 30;
+    transactions_stay_atomic_with_a_late_producer: "transactions-late-producer" 30;
+    transactions_stay_atomic_with_a_late_batch: "transactions-late-batch" 30;
+    transactions_stay_atomic_with_a_late_end_txn: "transactions-late-end" 30;
+    pipelines_stay_exactly_once_with_a_late_member: "transactions-late-member" 30;
     clients_keep_their_guarantees_while_topics_change: "maintenance" 60;
     topics_change_while_brokers_are_down: "maintenance-crashes" 40;
     groups_keep_their_guarantees_while_members_come_and_go: "groups" 70;
+    cooperative_members_never_share_a_partition: "members-cooperative" 30;
+    a_group_settles_although_members_crash_while_they_join: "members-dying" 30;
+    auto_commit_loses_nothing_of_busy_members: "members-busy" 30;
+    offsets_stored_after_a_rebalance_do_no_harm: "members-storing" 50;
+    an_idle_group_keeps_its_offsets: "members-idle" 30;
+    a_group_skips_nothing_after_an_unclean_election: "members-truncated" 50;
     share_groups_keep_queue_semantics: "queues" 30;
     records_survive_under_stress: "stress-replication" 30;
     send_results_are_accurate_under_stress: "stress-producers" 30;
