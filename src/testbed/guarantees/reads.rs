@@ -105,10 +105,11 @@ pub(crate) fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -
                 .filter(|log| *offset >= log.start && !timeline.is_deleted());
             let there = log.and_then(|log| log.at(*offset)?.id.as_ref());
             let read = Acked { record: id, partition, offset: *offset, event: poll.id };
+            let is_truncated = || model.is_truncated(&Acked { event: since, ..read });
             let kept = match log {
-                None if model.is_truncated(&Acked { event: since, ..read }) => Ok(end),
+                None if is_truncated() => Ok(end),
                 None => Err(Exemption::DeletedByPolicy),
-                Some(_) if there.is_none() && may_remove(model, &read) => {
+                Some(_) if there.is_none() && may_remove(model, &read) && !is_truncated() => {
                     Err(Exemption::SupersededByCompaction)
                 }
                 Some(log) => Ok(log.event),

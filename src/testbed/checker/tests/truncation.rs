@@ -78,13 +78,18 @@ const CASES: &str = "
     = unclean-election billing no-skip 0@2 0@3
     * billing/1 polls 4..5 => billing/1 polls 4..5; billing/1 ends
     = unclean-election billing no-skip 0@2 0@3
-    A later seek, reset or deletion neither excuses nor explains that.
+    A later seek, reset, deletion or compaction neither excuses nor explains that.
     * billing/1 polls 4..5 => billing/1 polls 4..5; billing/1 starts 6 seek
     = unclean-election billing no-skip 0@2 0@3
     * billing/1 polls 4..5 => billing/1 polls 4..5; billing/1 ends; billing/1 starts 6 reset-to-latest
     = unclean-election billing no-skip 0@2 0@3
     * log 0..1 2=till#0 3=till#1 4=till#2 5=till#3 => b2 expires 5; log start=5 5=till#3
     = unclean-election billing no-skip committed-reads-stable 0@2 0@3
+    = unclean-election orders acked-records-survive 0@2 0@3
+    * acks-1 => acks-1; compacts-orders
+    * till acks 2=till#0 3=till#1 => till acks
+    * log 0..1 2=till#0 3=till#1 4=till#2 5=till#3 => b2 compacts 6; log 0..1 4=till#2 5=till#3
+    = unclean-election billing committed-reads-stable 0@2 0@3
     = unclean-election orders acked-records-survive 0@2 0@3
     Only a seek in the new log is a choice to skip its records.
     * billing/1 polls 0..3 => billing/1 starts 4 seek
