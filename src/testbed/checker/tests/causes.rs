@@ -309,6 +309,19 @@ const REMEDIES: &str = "
     > Handle the error that ends the program, because";
 
 const REPEATED: &str = "
+    # a member that polls while it works receives its unfinished record again after a rebalance
+    shop acks 0
+    billing/1 joins 1 orders-0
+    billing/1 starts 0 reset-to-earliest
+    billing/1 polls 0
+    billing/1 gives-up orders-0
+    billing/1 joins 2 orders-0
+    billing/1 starts 0 reset-to-earliest
+    billing/1 polls 0
+    billing/1 processes 0 0
+    log 0
+    = reprocessed-after-rebalance billing processed-at-most-once 0@0
+
     # a member that is too slow loses its partition, then its commit fails, and then its program dies
     billing/1 joins 1 orders-0
     billing/1 starts 0 reset-to-earliest

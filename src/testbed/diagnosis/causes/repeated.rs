@@ -126,8 +126,7 @@ fn unfinished_delivery(case: &Case<'_>, record: Repetition<'_>) -> Option<EventI
     let mut own =
         entry.delivered.iter().copied().filter(|it| case.history.event(*it).node == *node);
     own.rfind(|poll| *poll < first.poll).filter(|poll| {
-        case.is_program(node)
-            && case.stop_after(node, *poll).is_none_or(|stop| stop > first.event)
+        case.stop_after(node, *poll).is_none_or(|stop| stop > first.event)
             && !entry.processed.iter().any(|it| (*poll..first.poll).contains(it))
     })
 }
