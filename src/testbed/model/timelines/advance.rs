@@ -20,6 +20,8 @@ pub struct Advance {
     pub last: Instant,
     /// Like `last`, but excluding phase changes and including the end of a fault.
     pub last_change: Instant,
+    /// When a coordinator last loaded a group. That is no progress, but it restarts the session timeout of each member.
+    pub last_group_load: Instant,
     /// The number of each producer's latest acknowledged record.
     acked: SortedMap<Arc<str>, u64>,
     /// How far each member has processed a partition, and each group has committed it.
@@ -58,6 +60,10 @@ impl Advance {
             }
             // The delivery count limit bounds these events.
             EventKind::Group { change: GroupChange::Settled { .. }, .. } => true,
+            EventKind::Group { change: GroupChange::Loaded { .. }, .. } => {
+                self.last_group_load = Instant::from_nanos(event.at);
+                false
+            }
             _ => false,
         };
         if is_new {

@@ -625,7 +625,11 @@ impl Driver {
                     let window = notice_window(&self.plan, self.auditor.written());
                     let lingers = (self.progress.lingers(&self.machines) || self.awaits_outputs())
                         && now < limit;
-                    if *settled_since.get_or_insert(now) + window <= now && !lingers {
+                    let loaded = self
+                        .progress
+                        .with_timelines(|model| model.advance.last_group_load)
+                        .min(limit);
+                    if loaded.max(*settled_since.get_or_insert(now)) + window <= now && !lingers {
                         return Ok(PhaseEnd::Quiescent);
                     }
                 }
