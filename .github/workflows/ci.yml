@@ -6,12 +6,13 @@ on:
   pull_request:
   schedule:
     - cron: "43 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 env:
@@ -21,7 +22,7 @@ jobs:
   all:
     name: Linters, both tiers of tests, documentation
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 90 }}
+    timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 180 || 60 }}
     steps:
       - uses: actions/checkout@v5
       - uses: dtolnay/rust-toolchain@stable
@@ -45,7 +46,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - name: Allow user namespaces, so that hosts with and without them are compared
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run ${{ github.event_name == 'schedule' && '--all' || '' }}
+      - run: .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--all' || '' }}
 
   # The first tier includes the stored digests, so this also checks that a seed means the same on every platform.
   first-tier:

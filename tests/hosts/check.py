@@ -1,6 +1,6 @@
 """Runs the checks of one row of .ci/hosts, in the directory that it has prepared, and compares them with the native row's.
 
-Usage: check.py ROW. $CHECKS selects checks by name, and $WITHOUT_SERVERS leaves out the examples that start servers.
+Usage: check.py ROW. $CHECKS selects checks by name.
 $SAME_DIGESTS requires the native digests of real programs too, and $TWICE that they repeat.
 """
 import json
@@ -14,10 +14,6 @@ ROW = sys.argv[1]
 NATIVE = Path("native.json")
 VICTIM = Path("outside/victim").absolute()
 TWICE = ["--twice"] if os.environ.get("TWICE") else []
-
-
-class NotRun(Exception):
-    pass
 
 
 def retrial(*arguments):
@@ -50,9 +46,6 @@ def simulated():
 
 
 def example(path):
-    files = Path(path).glob("*.scenario.toml") if Path(path).is_dir() else [Path(path)]
-    if os.environ.get("WITHOUT_SERVERS") and any("[servers." in file.read_text() for file in files):
-        raise NotRun("it starts servers")
     return trials(path, "--variant=base", *TWICE)
 
 
@@ -114,8 +107,6 @@ def main():
                 native[name], result = result, None
             assert not result or name in native, "the native row has no result to compare with"
             outcome = f"ok: {compare(name, result, native[name])}" if result else "ok"
-        except NotRun as reason:
-            outcome = f"NOT run: {reason}"
         except (AssertionError, subprocess.TimeoutExpired) as error:
             has_failed, outcome = True, f"FAILED: {error}"
         print(f"  {name:17} {time.monotonic() - start:5.1f} s  {outcome}", flush=True)
