@@ -92,7 +92,7 @@ impl<'a> Checker<'a> {
             Status::Holds => Verdict::Holds {
                 examined: checked,
                 unit: if is_caller { "request" } else { subject_matter(guarantee).0 },
-                under: FaultModel::of(model, retrial_guarantees::last_work(model, guarantee, of)),
+                under: FaultModel::of(model, guarantee, of),
                 excluded,
                 caveat: self.caveat(guarantee, of),
             },

@@ -5,6 +5,7 @@
 //! | `checker` | the verdict of one guarantee: `retrial-guarantees` decides it, and `retrial-diagnosis` names the causes |
 //! | `verdict`, `faults` | the basis of a verdict: items checked, exemptions used, faults survived |
 //! | `expectations`, `facts` | a plan's `[[expect]]` tables, and the check of all guarantees |
+//! | `exposure` | when the work behind a verdict could be harmed, and by which faults |
 //! | `coverage` | the coverage goals that a trial reached |
 //! | `trial` | the result of a finished trial |
 //!
@@ -13,6 +14,7 @@
 mod checker;
 mod coverage;
 mod expectations;
+mod exposure;
 mod facts;
 mod faults;
 mod states;

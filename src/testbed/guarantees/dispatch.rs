@@ -1,6 +1,6 @@
 //! Maps each guarantee to its function, and detects histories from which its verdict cannot be determined.
 
-use retrial_history::{EventId, Uncertainty};
+use retrial_history::Uncertainty;
 use retrial_model::Model;
 use retrial_plan::Guarantee;
 
@@ -122,26 +122,6 @@ fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Opt
             Some(Unknown::OnlyTotals)
         }
         _ if guarantee.depends_on_processing() => model.hidden_work(of).map(Unknown::HiddenWork),
-        _ => None,
-    }
-}
-
-/// Returns the last event of the work that the guarantee covers. Later faults could not have violated it, so they do
-/// not count as survived. Returns `None` if a fault at any time could, as for the durability of a log.
-pub fn last_work(model: &Model<'_>, guarantee: Guarantee, of: &str) -> Option<EventId> {
-    use Guarantee::*;
-    match guarantee {
-        MonotonicPolls | NoSkip | TopicOrder | LagDrains | ReadCommitted => {
-            model.group(of).last_work
-        }
-        WritesAccepted | NoDuplicateAppend | PartitionOrder | KeyOrder => {
-            let mut ends = model.send_ends.iter();
-            ends.rfind(|end| model.writes_to(&end.node, of)).map(|end| end.id)
-        }
-        _ if model.requests.callers.contains_key(of) => {
-            model.requests.of(of).flat_map(|it| it.traces.last()).map(|it| it.event).max()
-        }
-        _ if guarantee.depends_on_processing() => model.group(of).last_work,
         _ => None,
     }
 }

@@ -43,6 +43,6 @@ mod writes;
 
 pub use anomalies::*;
 pub use check::{Check, Status, Unknown};
-pub use dispatch::{check, last_work};
+pub use dispatch::check;
 pub use logs::lost_records;
 pub use required::required_records;

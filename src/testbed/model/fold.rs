@@ -340,10 +340,6 @@ impl<'a> Model<'a> {
             self.activity.get(member).and_then(|it| it.committing) == Some(CommitKind::Close);
         for PartitionOffset { partition, offset } in offsets {
             let commits = self.commits.entry((group, partition)).or_default();
-            // Auto-commit repeats an offset when nothing is left to do.
-            if commits.last().is_none_or(|last| last.upto != *offset) {
-                self.group_logs.entry(group).or_default().last_work = Some(event.id);
-            }
             commits.push(Commit { event: event.id, member, upto: *offset, closing });
         }
     }

@@ -89,8 +89,6 @@ pub struct GroupLog<'a> {
     pub offset_writes: Vec<OffsetWrite<'a>>,
     /// The partitions that its members believed they owned.
     pub ownerships: Ownerships<'a>,
-    /// The last time that a member received a record, finished one, or committed a new offset.
-    pub last_work: Option<EventId>,
     /// Indexes into `commit_calls` of the commits without a response.
     open_calls: Vec<usize>,
     /// The members that each coordinator knows.
@@ -127,15 +125,8 @@ impl<'a> GroupLog<'a> {
     pub(crate) fn apply(&mut self, event: &'a Event) {
         self.ownerships.apply(event);
         let member = &event.node;
-        match event.kind.program() {
-            Some(ProgramEvent::Polled { records }) => {
-                self.polls.push(event);
-                self.last_work = self.last_work.max((!records.is_empty()).then_some(event.id));
-            }
-            Some(ProgramEvent::Processed { .. } | ProgramEvent::Observed { .. }) => {
-                self.last_work = Some(event.id);
-            }
-            _ => {}
+        if let Some(ProgramEvent::Polled { .. }) = event.kind.program() {
+            self.polls.push(event);
         }
         match event.kind.client() {
             Some(ClientEvent::Joined { generation, partitions }) => {

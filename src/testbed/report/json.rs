@@ -168,8 +168,8 @@ struct BasisLine {
     unit: &'static str,
     /// The number of survived faults of each kind; 0 for one that lasted for the whole trial.
     faults: BTreeMap<String, u64>,
-    /// The number of faults injected after all work was done, which tested nothing.
-    faults_after_work: u64,
+    /// The number of faults that found no work to harm, and so tested nothing.
+    faults_missed: u64,
     /// The number of items that each exemption excluded.
     excluded: BTreeMap<String, u64>,
     /// A limitation of what could be observed.
@@ -345,7 +345,7 @@ fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
                 checked: *examined,
                 unit,
                 faults: faults.collect(),
-                faults_after_work: under.too_late,
+                faults_missed: under.missed,
                 excluded: excluded.iter().map(|(name, count)| (name.to_string(), *count)).collect(),
                 caveat: *caveat,
             };

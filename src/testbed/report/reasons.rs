@@ -31,6 +31,8 @@ pub(super) struct SeedGroup {
     pub first: String,
     /// For a violation: what to change.
     pub advice: Option<String>,
+    /// For a guarantee that holds: the seeds on which a fault hit its work.
+    pub hit: SortedSet<u64>,
     seeds: SortedSet<u64>,
 }
 
@@ -85,14 +87,15 @@ impl Reasons {
             let mark = if judgement.is_some_and(|it| it.met) { " [expected]" } else { "" };
             match &entry.verdict {
                 Verdict::Unknown { .. } => unknown.entry(&entry.actual).or_default().push(entry),
-                Verdict::Holds { .. } => {
+                Verdict::Holds { under, .. } => {
                     let name = format!("{what} holds{mark}");
-                    self.insert(
+                    let seen = self.insert(
                         (Severity::Holds, name.clone()),
                         trial.seed,
                         name,
                         entry.actual.clone(),
                     );
+                    seen.hit.extend((!under.survived.is_empty()).then_some(trial.seed));
                 }
                 Verdict::Violated { .. } if unmet(trial).any(|it| Some(it) == judgement) => {}
                 Verdict::Violated { violations } => {
@@ -158,6 +161,12 @@ impl SeedGroup {
     /// Returns the smallest seed.
     pub(crate) fn seed(&self) -> u64 {
         self.seeds.first().copied().unwrap_or_default()
+    }
+
+    /// Returns `a fault hit its work in 3 of 20 trials`.
+    pub(crate) fn hits(&self) -> String {
+        let trials = text::count(self.seeds.len(), "trial");
+        format!("a fault hit its work in {} of {trials}", text::thousands(self.hit.len()))
     }
 
     /// Returns all seeds: `seed 7`, `5 seeds: 1..=3, 9, 12`.

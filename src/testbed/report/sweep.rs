@@ -73,7 +73,8 @@ fn list(reasons: &[(Severity, &SeedGroup)], bad: &str, layout: &Layout, out: &mu
             (!seen.first.is_empty()).then(|| format!("seed {}: {}", seen.seed(), seen.first));
         let is_new = reasons[..index].iter().all(|(_, earlier)| earlier.advice != seen.advice);
         let advice = seen.advice.as_ref().filter(|_| is_new).map(|advice| format!("→ {advice}"));
-        for text in first.into_iter().chain(advice) {
+        let hits = (*severity == Severity::Holds).then(|| seen.hits());
+        for text in hits.into_iter().chain(first).chain(advice) {
             for line in wrap(&text, layout.width.saturating_sub(19)) {
                 out.push_str(&format!("{:19}{line}\n", ""));
             }

@@ -1,7 +1,7 @@
 //! Converts one trial to the data of an HTML page: the same tables and timeline as in the terminal.
 
 use retrial_checker::Trial;
-use retrial_history::{FaultKind, Loss, MachineEvent, Message, NodeName};
+use retrial_history::{Loss, MachineEvent, Message, NodeName};
 use retrial_model::{END, MachineState, Model};
 use retrial_report::{
     Cell, Change, Origin, Picture, Report, picture, printed, run_lines, sentence, summarise,
@@ -160,12 +160,9 @@ fn fault_spans(model: &Model<'_>, lanes: &[NodeName]) -> Vec<Value> {
         }
     }
     for event in &model.faults {
-        let Some(MachineEvent::Fault { fault, .. }) = event.kind.machine() else { continue };
-        let ended = match fault {
-            FaultKind::Reset | FaultKind::WipedDisk | FaultKind::MovedClock => event.id,
-            _ => model.end_of_fault(event).unwrap_or(END),
-        };
-        spans.push((ended, event.id, "fault"));
+        if let Some(MachineEvent::Fault { .. }) = event.kind.machine() {
+            spans.push((model.end_of_fault(event), event.id, "fault"));
+        }
     }
     spans.sort_unstable();
     let last = model.last_event().map_or(END, |event| event.id);

@@ -90,7 +90,7 @@ const CASES: &str = "
     log 0
     = unflushed-power-loss billing processed-at-least-once processed-exactly-once effect-at-least-once 0@1
     = holds billing surviving-records-processed
-    ! holds: 1 record checked without faults; 1 fault came after the work; 1 excluded (lost-by-kafka)
+    ! holds: 1 record checked without faults; 1 fault missed the work; 1 excluded (lost-by-kafka)
     * billing/1 processes 0 => billing/1 processes 0..1
     = holds billing processed-exactly-once
     * billing/1 processes 0 =>
@@ -202,7 +202,7 @@ const CASES: &str = "
     shop crashes
     log 0
     = holds shop writes-accepted
-    ! holds: 1 send checked without faults; 1 fault came after the work; 1 excluded (aborted-by-program); 1 excluded (append-unconfirmed)
+    ! holds: 1 send checked under 1 client crash; 1 excluded (aborted-by-program); 1 excluded (append-unconfirmed)
     * b1 appends 1 =>
     = violated shop writes-accepted
     * TransactionAbortedException => TimeoutException

@@ -264,7 +264,7 @@ const UNKNOWN: &str = "
     shop acks 0
     log 0
     = holds shop writes-accepted
-    ! holds: 1 send checked under 1 service crash; records that the client library drops before sending them cannot be observed
+    ! holds: 1 send checked without faults; 1 fault missed the work; records that the client library drops before sending them cannot be observed
     * log 0 => shop is-unsure drops; log 0
     = unknown shop writes-accepted
     = holds shop partition-order

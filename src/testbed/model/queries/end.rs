@@ -126,14 +126,6 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Returns the event that ended a fault: a step that healed it, or the start of the heal phase.
-    pub fn end_of_fault(&self, fault: &Event) -> Option<EventId> {
-        let MachineEvent::Fault { what, .. } = fault.kind.machine()? else { return None };
-        let heals = self.heals.iter().filter(|(_, it)| **it == **what).map(|(event, _)| *event);
-        let ends = heals.chain(self.phase(Phase::Heal)).map(|event| event.id);
-        ends.filter(|end| *end > fault.id).min()
-    }
-
     /// Returns the last event at or before this virtual time, in nanoseconds.
     pub fn event_at(&self, time: u64) -> Option<&'a Event> {
         let events = &self.history.events;

@@ -3,6 +3,7 @@
 mod commits;
 mod end;
 mod events;
+mod faults;
 mod groups;
 mod progress;
 mod records;

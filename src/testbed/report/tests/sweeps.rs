@@ -6,7 +6,9 @@ use insta::assert_snapshot;
 use retrial_checker::{Trial, TrialEnd};
 use retrial_plan::{Expectation, Plan, Tolerance};
 
-use super::super::{Charset, Layout, Origin, Tally, sweep_line, sweep_summary};
+use super::super::{
+    Charset, Layout, Origin, Report, Tally, sweep_holds, sweep_line, sweep_summary,
+};
 use super::{plain, sample};
 
 fn layout() -> Layout {
@@ -146,4 +148,17 @@ fn a_seed_with_two_digests_fails_the_sweep() {
     tally.record_difference(1, "aa", "bb");
     assert!(!tally.passed());
     assert_snapshot!(summary(&tally, 1));
+}
+
+#[test]
+fn a_sweep_says_in_how_many_trials_a_fault_hit_the_work() {
+    let mut tally = Tally::new(Arc::new(sample::plan()), None);
+    for seed in 1..=2 {
+        tally.add_report(&Report::new(with_seed(sample::lesson(), seed)));
+    }
+    let text = plain(&sweep_holds(&tally, &layout()));
+    let below =
+        |verdict| text.lines().skip_while(|line| !line.contains(verdict)).nth(1).map(str::trim);
+    assert_eq!(below("processed-at-most-once"), Some("a fault hit its work in 2 of 2 trials"));
+    assert_eq!(below("no-duplicate-append"), Some("a fault hit its work in 0 of 2 trials"));
 }

@@ -104,7 +104,7 @@ fn a_verdict_that_holds_has_its_basis_in_json() {
     let lines = json(&open(sample::COMMITTED_FIRST));
     let line = lines.iter().find(|line| line["guarantee"] == "processed-at-most-once").unwrap();
     let basis = serde_json::json!({
-        "checked": 7, "unit": "record", "faults": { "client-crashes": 1 }, "faults-after-work": 0,
+        "checked": 7, "unit": "record", "faults": { "client-crashes": 1 }, "faults-missed": 0,
         "excluded": {}, "caveat": null,
     });
     assert_eq!(line["basis"], basis);
