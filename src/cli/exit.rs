@@ -18,7 +18,7 @@ pub enum Exit {
     BadInput = 2,
     /// The same plan and seed produced two different traces.
     NotDeterministic = 3,
-    /// A trial reached its virtual time limit.
+    /// A trial reached its virtual time limit, or time stood still.
     NoProgress = 4,
     /// A simulated node panicked, or an invariant was violated: a bug in the code under test or in Retrial.
     Crashed = 101,

@@ -11,7 +11,7 @@ pub const EXIT_CODES: &[(u8, &str)] = &[
     (1, "an expectation was not met, a step never fired, or a check or hunt found a violation"),
     (2, "invalid usage, an invalid file, or a program that is set up wrongly; nothing was tested"),
     (3, "nondeterminism: the same seed produced two different traces"),
-    (4, "no progress: a trial reached its virtual time limit"),
+    (4, "no progress: a trial reached its virtual time limit, or time stood still"),
     (101, "a bug: simulated code panicked, or an invariant of the cluster was violated"),
     (130, "interrupted"),
 ];

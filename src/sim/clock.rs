@@ -49,6 +49,7 @@ pub(super) struct SimClock {
 
 impl Clock for SimClock {
     fn now(&self) -> Instant {
+        self.timers.standstill.on_clock_use();
         Instant::from_nanos(self.timers.now())
     }
 
@@ -58,6 +59,7 @@ impl Clock for SimClock {
     }
 
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
+        self.timers.standstill.on_clock_use();
         self.timers.sleep_until(deadline)
     }
 }

@@ -7,7 +7,9 @@ use std::{any::Any, cell::RefCell, fmt, future::Future, pin::Pin};
 
 use retrial_env::{BoxFuture, Lock};
 
-/// A panic or deadlock that aborted a trial.
+use super::{standstill::NeverYields, timers::Timers};
+
+/// A panic, deadlock or standstill that aborted a trial.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
 pub struct Crash {
@@ -16,11 +18,14 @@ pub struct Crash {
     pub message: String,
     /// `file:line:column` of the panic.
     pub location: Option<String>,
+    /// True if nothing panicked, but virtual time stood still. `machine` is then one of those that were busy.
+    pub is_standstill: bool,
 }
 
 impl fmt::Display for Crash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.machine {
+            _ if self.is_standstill => f.write_str(&self.message)?,
             Some(machine) => write!(f, "{machine} panicked: {}", self.message)?,
             None => write!(f, "the driver of the world panicked: {}", self.message)?,
         }
@@ -76,19 +81,32 @@ fn crash(machine: Option<String>, payload: &(dyn Any + Send)) -> Crash {
         (None, Some(text)) => text.clone(),
         (None, None) => "a panic without a message".to_owned(),
     };
-    Crash { machine, message, location: LAST_PANIC.with_borrow_mut(|last| last.as_mut()?.take()) }
+    let location = LAST_PANIC.with_borrow_mut(|last| last.as_mut()?.take());
+    Crash { machine, message, location, is_standstill: false }
 }
 
 /// The future passed to `World::run`. It stays on this thread, so it need not be `Send`.
 pub(super) type Driver<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
 
 /// The first crash of a world, kept until the driver reads it.
-#[derive(Default)]
 pub(super) struct CrashSlot {
+    timers: Arc<Timers>,
     state: Lock<(Option<Crash>, Option<Waker>)>,
 }
 
 impl CrashSlot {
+    pub(super) fn new(timers: Arc<Timers>) -> Self {
+        CrashSlot { timers, state: Lock::default() }
+    }
+
+    fn report_standstill(&self, machine: Option<&str>) {
+        let seconds = self.timers.now() as f64 / 1e9;
+        let busy = machine.unwrap_or("the simulation");
+        let message = format!("virtual time stands still at {seconds:.3}s, while {busy} is busy");
+        let machine = machine.map(str::to_owned);
+        self.report(Crash { machine, message, location: None, is_standstill: true });
+    }
+
     fn report(&self, crash: Crash) {
         let mut state = self.state.lock();
         state.0.get_or_insert(crash);
@@ -132,9 +150,19 @@ impl Future for Guarded {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         let this = &mut *self;
+        let timers = &this.crash_slot.timers;
+        // The executor returns only when no task is ready, so from now on each one ends at its next poll.
+        if timers.standstill.on_poll(|| timers.now()) {
+            this.crash_slot.report_standstill(this.machine.as_deref());
+            return Poll::Ready(());
+        }
         let future = &mut this.future;
         match panic::catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {
             Ok(poll) => poll,
+            Err(payload) if payload.is::<NeverYields>() => {
+                this.crash_slot.report_standstill(this.machine.as_deref());
+                Poll::Ready(())
+            }
             Err(payload) => {
                 let machine = this.machine.as_ref().map(|name| name.to_string());
                 this.crash_slot.report(crash(machine, &*payload));

@@ -26,6 +26,7 @@ mod harness;
 mod machine;
 mod network;
 mod probability;
+mod standstill;
 mod tasks;
 #[cfg(test)]
 mod tests;

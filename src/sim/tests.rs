@@ -269,3 +269,23 @@ fn a_finished_world_leaves_nothing_in_memory() {
     }
     assert_eq!(Arc::strong_count(&witness), 1);
 }
+
+#[test]
+fn only_a_loop_that_takes_no_time_is_a_standstill() {
+    let run = |nanos| {
+        let options = WorldOptions { standstill_limit: Some(100), ..WorldOptions::default() };
+        let ended = World::run(1, options, |world| async move {
+            world.add_machine("a", MachineOptions::default());
+            world.start("a", |env| {
+                Box::pin(async move {
+                    for _ in 0..1_000 {
+                        env.clock.sleep_until(env.clock.now() + Duration::from_nanos(nanos)).await;
+                    }
+                })
+            });
+            world.wait_for_exit("a").await;
+        });
+        ended.map_err(|crash| crash.is_standstill)
+    };
+    assert_eq!([0, 1, 5_000].map(run), [Err(true), Err(true), Ok(())]);
+}

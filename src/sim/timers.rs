@@ -14,7 +14,10 @@ use std::{future::Future, pin::Pin, sync::Arc, time::Duration};
 use madsim::time::{Sleep, TimeHandle};
 use retrial_env::{BoxFuture, Instant, Lock};
 
+use super::standstill::Standstill;
+
 pub(super) struct Timers {
+    pub standstill: Standstill,
     time: TimeHandle,
     base: madsim::time::Instant,
     sleep: Lock<Sleep>,
@@ -22,11 +25,11 @@ pub(super) struct Timers {
 
 impl Timers {
     /// Returns the timers of the madsim runtime on this thread.
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(standstill: Standstill) -> Self {
         let time = TimeHandle::current();
         let base = time.now_instant() - time.elapsed();
         let sleep = Lock::new(time.sleep_until(base));
-        Timers { time, base, sleep }
+        Timers { standstill, time, base, sleep }
     }
 
     /// Returns the nanoseconds since the world began.

@@ -12,7 +12,7 @@ use super::disk::{DiskControl, SimDisk, Storage};
 use super::machine::{Machine, MachineOptions, MachineState, Process, Termination};
 use super::network::{Fabric, LinkControl, LinkOptions, Message, SimNetwork};
 use super::trace::{Event, Trace, fingerprint};
-use super::{tasks::SimTasks, timers::Timers};
+use super::{standstill::Standstill, tasks::SimTasks, timers::Timers};
 
 /// The options that all machines of a world share.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +24,8 @@ pub struct WorldOptions {
     pub keeps_messages: bool,
     /// The wall time at the start; 2026-01-01T00:00:00Z by default.
     pub start_time: Option<WallTime>,
+    /// The run is aborted once its tasks have been polled this often while virtual time stood still.
+    pub standstill_limit: Option<u64>,
 }
 
 /// A handle to the world on this thread. Cheap to clone; for the driver of a trial, never for processes on machines.
@@ -53,7 +55,7 @@ impl World {
     /// thread per trial, because hash map iteration order depends on thread-local state.
     ///
     /// # Errors
-    /// If a task panics, on a machine or in `body` itself, or if `body` deadlocks.
+    /// If a task panics, on a machine or in `body` itself, if `body` deadlocks, or if virtual time stands still.
     pub fn run<T, F>(
         seed: u64,
         options: WorldOptions,
@@ -100,23 +102,23 @@ impl World {
 
     fn new(seed: u64, options: WorldOptions) -> World {
         let handle = Handle::current();
-        let timers = Arc::new(Timers::new());
+        let timers = Arc::new(Timers::new(Standstill::after(options.standstill_limit)));
         let trace = Trace::new(timers.clone());
         let rng = Rng::new(seed);
         let network = rng.child("network");
-        let WorldOptions { link, keeps_messages, start_time } = options;
+        let WorldOptions { link, keeps_messages, start_time, .. } = options;
         let fabric = Fabric::new(timers.clone(), trace.clone(), network, link, keeps_messages);
         let fabric = Arc::new(fabric);
         let driver = handle.create_node().name("driver").build();
         let shared = Shared {
             handle,
-            timers,
+            timers: timers.clone(),
             trace,
             rng,
             fabric: fabric.clone(),
             machines: Lock::default(),
             driver,
-            crash_slot: Arc::default(),
+            crash_slot: Arc::new(CrashSlot::new(timers)),
             start_time: start_time.unwrap_or(WallTime::SIMULATION_START),
         };
         let world = World { shared: Arc::new(shared) };

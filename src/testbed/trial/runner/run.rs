@@ -9,7 +9,7 @@ use std::{
 
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
 use retrial_env::WallTime;
-use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder, Setup};
+use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder, Setup, TrialEvent};
 use retrial_kernel::Repeatability;
 use retrial_machines::{StartCaches, Tuning};
 use retrial_model::{Model, Timelines};
@@ -204,7 +204,9 @@ fn run_here(
     }
     let after_setup = snapshot.as_ref().map(|it| it.start_time(options.start_time));
     let began = after_setup.or(options.start_time);
-    let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
+    let standstill_limit = Some(standstill_limit(plan));
+    let options =
+        WorldOptions { link: link_options(plan), start_time: began, standstill_limit, ..options };
     let stage = snapshot.as_ref().map_or(Ok(stage), |it| it.begin(&recorder));
     let sinks = stage.and_then(|stage| {
         Ok(Surroundings { sinks: Prepared::new(plan)?, stage, tuning: tuning?, late, inspector })
@@ -224,6 +226,7 @@ fn run_here(
     });
     let (mut driven, crash) = match result {
         Ok(driven) => (driven, None),
+        Err(crash) if crash.is_standstill => (stood_still(&crash, &recorder), None),
         Err(crash) => (Driven::default(), Some(crash)),
     };
     snapshot.inspect(|it| it.explain(&mut driven));
@@ -259,6 +262,38 @@ fn run_here(
         has_random_addresses: has_random_addresses(plan),
     };
     (trial, named(&driven.kept), driven.observations)
+}
+
+/// Returns how often tasks may be polled while time stands still. Without latency, a plan's whole work may take no time.
+fn standstill_limit(plan: &Plan) -> u64 {
+    const PER_RECORD_AND_NODE: u64 = 50;
+    let ordered = plan.steps.iter().map(|step| match step.action {
+        Action::Send { records, .. } => records,
+        _ => 0,
+    });
+    let records: u64 =
+        plan.producers.values().map(|producer| producer.records).chain(ordered).sum();
+    let nodes = u64::from(plan.cluster.brokers) + (plan.groups.len() + plan.readers.len()) as u64;
+    // Real programs run in parallel, so their system calls can be dense in virtual time.
+    let is_real = plan.has_programs() || plan.run.apache_kafka.is_some();
+    let base = if is_real { 1_000_000 } else { 100_000 };
+    base + PER_RECORD_AND_NODE * records * nodes
+}
+
+/// Ends a trial in which virtual time stood still.
+fn stood_still(crash: &Crash, recorder: &Recorder) -> Driven {
+    let what = format!(
+        "{crash}. Something repeats without waiting: raise `network.latency`, \
+         or the wait, backoff or interval that is zero"
+    );
+    let at = recorder.with(|history| history.events.last().map_or(0, |event| event.at));
+    recorder.record(
+        at,
+        &"trial".into(),
+        None,
+        TrialEvent::NoProgress { what: what.as_str().into() },
+    );
+    Driven { aborted: Some(TrialEnd::NoProgress { what }), ..Driven::default() }
 }
 
 fn has_random_addresses(plan: &Plan) -> bool {

@@ -203,3 +203,26 @@ value-format = { schema = "a.proto", files = { "a.proto" = "message A { optional
     });
     assert_eq!(last.unwrap(), r#"shop#2: key 0, value {"count":2}"#);
 }
+
+#[test]
+fn a_trial_in_which_time_stands_still_ends_with_an_error() {
+    let end = |wait| {
+        let plan = plan_of(&format!(
+            "scenario = 1
+            network.latency = '0s'
+            topics.orders = {{}}
+            producers.shop = {{ topic = 'orders', records = 3 }}
+            groups.billing = {{ topics = ['orders'], config.fetch.max.wait.ms = {wait} }}"
+        ));
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let run = move || sender.send(run_trial(&plan, None, 1).end).is_ok();
+        std::thread::Builder::new().spawn(run).unwrap();
+        receiver.recv_timeout(std::time::Duration::from_secs(300)).expect("the trial ends")
+    };
+    assert_eq!(end(500), TrialEnd::Finished);
+    let end = end(0);
+    assert!(
+        matches!(&end, TrialEnd::NoProgress { what } if what.contains("stands still")),
+        "{end:?}"
+    );
+}
