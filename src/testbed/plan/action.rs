@@ -358,7 +358,7 @@ pub enum Action {
     LosePackets {
         #[serde(alias = "node")]
         links: Links,
-        /// The probability that a packet is lost, from 0 to 1.
+        /// The probability that a packet is lost: above 0 and below 1.
         probability: f64,
         #[serde(rename = "for")]
         lasts: Option<Span>,

@@ -11,7 +11,8 @@ use super::{
 use crate::named;
 
 /// Random faults, injected one at a time. Each seed generates its own sequence, which the timeline shows as steps. Every key
-/// has a default, so an empty table is enough.
+/// has a default, so an empty table is enough. Without `from` and `until` the faults aim at the work, which costs a further
+/// trial without them.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ChaosPlan {
@@ -24,35 +25,63 @@ pub struct ChaosPlan {
     pub nodes: Option<Vec<NodeRef>>,
     /// The interval between the end of one fault and the start of the next.
     pub every: SpanRange,
-    /// How long each fault lasts.
-    #[serde(rename = "for")]
-    pub lasts: SpanRange,
-    /// No fault starts before this time.
-    pub from: Span,
-    /// No fault starts after this time.
-    pub until: Span,
+    /// How long each fault lasts. The default is "200ms..8s", and "20s..30s" for a network partition that is aimed at a leader.
+    #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<SpanRange>,
+    /// No fault starts before this time. If only `until` is given, it is "0s".
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<Span>,
+    /// No fault starts after this time. If only `from` is given, it is "1m".
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<Span>,
+}
+
+fn millis(min: u64, max: u64) -> SpanRange {
+    SpanRange {
+        min: Span::from_millis(min),
+        max: Span::from_millis(max),
+        shape: SpanShape::Uniform,
+    }
 }
 
 impl Default for ChaosPlan {
     fn default() -> Self {
         use ChaosFault::*;
-        let millis = |min, max| SpanRange {
-            min: Span::from_millis(min),
-            max: Span::from_millis(max),
-            shape: SpanShape::Uniform,
-        };
         ChaosPlan {
             faults: vec![Crash, Stop, Pause, NetworkPartition, Hold, Reset, FailCalls, FailLookups],
             nodes: None,
             every: millis(500, 4_000),
-            lasts: millis(200, 8_000),
-            from: Span::default(),
-            until: Span::from_millis(60_000),
+            lasts: None,
+            from: None,
+            until: None,
         }
     }
 }
 
 impl ChaosPlan {
+    /// The maximum number of faults in one trial.
+    pub const MAX_FAULTS: usize = 1000;
+
+    /// True if it has no window, and so follows the work.
+    pub fn is_aimed(&self) -> bool {
+        self.from.is_none() && self.until.is_none()
+    }
+
+    /// Returns `from` and `until`, or their defaults.
+    pub fn window(&self) -> (Span, Span) {
+        (self.from.unwrap_or_default(), self.until.unwrap_or(Span::from_millis(60_000)))
+    }
+
+    /// Returns how long a fault lasts.
+    pub fn duration(&self) -> SpanRange {
+        self.lasts.unwrap_or(millis(200, 8_000))
+    }
+
+    /// Returns how long a leader is cut off. The default outlasts the election of a controller and a broker's session.
+    pub fn failover_duration(&self) -> SpanRange {
+        self.lasts.unwrap_or(millis(20_000, 30_000))
+    }
+
     /// Returns the machines among which this kind of fault chooses; empty if it applies to none.
     pub fn targets(&self, fault: ChaosFault, plan: &Plan) -> Vec<NodeRef> {
         if fault.irregularity().is_some() {

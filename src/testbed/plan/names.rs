@@ -144,7 +144,7 @@ impl Plan {
     }
 
     /// Returns the kind and the name of the only thing of these kinds that the text can mean.
-    fn resolve<'t>(&self, text: &'t str, kinds: &[Subject]) -> Option<(Subject, &'t str)> {
+    pub fn resolve<'t>(&self, text: &'t str, kinds: &[Subject]) -> Option<(Subject, &'t str)> {
         let reference = Reference::parse(text);
         let mut fitting = kinds
             .iter()

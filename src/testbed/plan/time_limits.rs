@@ -43,7 +43,7 @@ impl Plan {
             .callers
             .values()
             .map(|it| starts(&it.start).saturating_add(times(it.every.max.0, it.requests)));
-        let chaos = self.chaos.iter().map(|chaos| chaos.until.0 + chaos.lasts.max.0);
+        let chaos = self.chaos.iter().map(|chaos| chaos.window().1.0 + chaos.duration().max.0);
         let mut waits = Duration::ZERO;
         let mut steps = Duration::ZERO;
         for step in &self.steps {
@@ -77,7 +77,7 @@ impl Plan {
             Action::Stop { .. } | Action::Deploy { .. } => grace_period,
             _ => step.action.end().map(|(lasts, _)| lasts.0),
         });
-        let chaos = self.chaos.iter().map(|chaos| Some(chaos.every.max.0 + chaos.lasts.max.0));
+        let chaos = self.chaos.iter().map(|chaos| Some(chaos.every.max.0 + chaos.duration().max.0));
         let pauses = apps.flat_map(|app| app.pauses(records));
         let all = producers.chain(pauses).chain(faults).chain(chaos);
         all.flatten().max().unwrap_or_default()

@@ -253,7 +253,7 @@ file_value!(End as text);
 pub struct NetworkPlan {
     /// The one-way latency of a packet.
     pub latency: SpanRange,
-    /// The probability that a packet is lost. TCP retransmits it, so the data arrives late but in order.
+    /// The probability that a packet is lost, below 1. TCP retransmits it, so the data arrives late but in order.
     pub loss: f64,
 }
 

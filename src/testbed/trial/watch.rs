@@ -67,6 +67,10 @@ pub struct Occurrence {
     pub node: NodeName,
     /// The topic, if the event concerns a partition.
     pub topic: Option<TopicName>,
+    /// The index of that partition.
+    pub(crate) partition: Option<i32>,
+    /// True for a poll that returned records.
+    pub(crate) delivers: bool,
     of: String,
     /// What `of` can be.
     kinds: &'static [Subject],
@@ -106,6 +110,8 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
             at: event.at,
             node: event.node.clone(),
             topic,
+            partition: event.kind.partition().map(|partition| partition.partition),
+            delivers: !event.kind.polled().is_empty(),
             of,
             kinds,
             count: *count,

@@ -96,7 +96,9 @@ pub(crate) fn keys(schema: &Value, examples: &Examples) -> Vec<Explanation> {
 
 /// Extracts the default from a description. The schema cannot express a default that depends on other keys.
 fn stated_default(meaning: &str) -> Option<&str> {
-    meaning.split_once("The default is ")?.1.split([',', '.']).next()
+    let clause = meaning.split_once("The default is ")?.1.split([',', '\n']).next()?;
+    // A range has dots of its own.
+    Some(clause.split(". ").next()?.trim_end_matches('.'))
 }
 
 /// The position of a table in the file.

@@ -159,14 +159,14 @@ fn chaos(
     if chaos.every.min.0 < Duration::from_millis(1) {
         found.add(at.value("every"), "the interval between faults must be at least 1ms");
     }
-    let faults = chaos.until.0.saturating_sub(chaos.from.0).as_millis()
+    let faults = chaos.window().1.0.saturating_sub(chaos.window().0.0).as_millis()
         / chaos.every.min.0.as_millis().max(1);
     if faults > MAX_FAULTS {
         let message =
             format!("this could generate {faults} faults, but at most {MAX_FAULTS} are allowed");
         found.add(at.value("until"), message).help("increase `every`, or decrease `until`");
     }
-    if chaos.from >= chaos.until {
+    if chaos.window().0 >= chaos.window().1 {
         found.add(at.value("until"), "`until` must be later than `from`");
     }
 }

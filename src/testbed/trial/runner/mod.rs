@@ -2,10 +2,13 @@
 
 mod attribute;
 mod chaos;
+#[cfg(test)]
+mod chaos_tests;
 mod drive;
 mod links;
 mod memo;
 mod messages;
+mod moments;
 mod planted;
 mod run;
 mod serial;

@@ -117,7 +117,8 @@ fn run_on_new_thread(
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
     let Learnt { terms, caches, .. } = learnt(plan, run_serially);
     let mode = Mode { terms, caches, snapshot: snapshot(plan, run_commands), ..mode };
-    spawn(plan, variant, seed, options, mode)
+    let plan = expand(plan, seed, |calm| run_trial(calm, None, seed).history);
+    spawn(&plan, variant, seed, options, mode)
 }
 
 fn run_serially(
@@ -196,7 +197,6 @@ fn run_here(
     Mode { terms, schedule, is_traced, snapshot, stage, late, inspector, .. }: Mode,
     tuning: Result<Tuning, SetupError>,
 ) -> (Trial, Vec<Message>, Observations) {
-    let plan = &expand(plan, seed);
     let recorder = Recorder::new(setup_with(plan, &terms));
     let attributor = Attributor::watch(plan, &terms, &recorder);
     if is_traced {
