@@ -376,6 +376,11 @@ fn kind(name: &str) -> String {
         "ClientLibrary" => "client".to_owned(),
         "LoopStep" => "loop step".to_owned(),
         "OnError" | "OnSendError" => "error policy".to_owned(),
+        "ChaosFault" => "fault".to_owned(),
+        "ServerKind" => "kind of server".to_owned(),
+        "EffectKind" => "effect".to_owned(),
+        // A name of several words means nothing to a user.
+        name if name.chars().skip(1).any(char::is_uppercase) => "value".to_owned(),
         name => name.to_lowercase(),
     }
 }

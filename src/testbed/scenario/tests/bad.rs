@@ -211,6 +211,27 @@ records = 20 => config.enable.idempotence = true\nconfig.acks = 1
 # a trial that would be over too early
 end = "60s" => end = "10m"\nlimit = "5m"
 end = "60s" => limit = "80ms"
+# a setting that cannot work
+[topics.orders] => [network]\nloss = 1.0\n[topics.orders]
+do = "crash" => do = "lose-packets"\nprobability = 1.0
+do = "crash" => do = "lose-packets"\nprobability = 0.0
+do = "crash" => do = "pause"\nfor = "0s"
+do = "crash" => do = "delay"\nby = "0s"
+do = "crash"\nnode = "b1" => do = "create-topic"\ntopic = "new"\npartitions = 1\nreplication-factor = 3
+do = "crash"\nnode = "b1" => do = "hold"\nlinks = []
+end = "60s" => end = "0s"
+end = "60s" => trials = 0
+end = "60s" => idle-timeout = "0s"
+[topics.orders] => [readers.audit]\nassign = []\n[topics.orders]
+every = "5ms" => start = { when = "done", of = "shop" }
+every = "5ms" => start = { when = "appended", of = "orders-0" }
+every = "5ms" => start = { when = "processed", of = "billing" }
+every = "5ms" => start = "by-step"\n[[step]]\nafter = "back"\ndo = "start"\nnode = "shop"
+every = "5ms" => start = "2m"
+[topics.orders] => [chaos]\nfaults = ["crsh"]\n[topics.orders]
+[topics.orders] => [chaos]\nfor = "0s"\n[topics.orders]
+[topics.orders] => [chaos]\nevery = "5s"\nuntil = "2s"\n[topics.orders]
+[topics.orders] => [chaos]\nfrom = "2m"\nuntil = "3m"\n[topics.orders]
 # chaos that draws nothing, or too much
 [topics.orders] => [chaos]\nfaults = []\nnodes = ["b1"]\nevery = "1s"\nfor = "1s"\nuntil = "9s"\n[topics.orders]
 [topics.orders] => [chaos]\nfaults = ["crash"]\nnodes = ["b7"]\nevery = "1s"\nfor = "1s"\nuntil = "9s"\n[topics.orders]
@@ -396,4 +417,13 @@ fn a_step_at_an_event_that_apache_kafka_does_not_show_is_rejected_there() {
     let new =
         removed.replace("enable.auto.commit", "group.protocol = \"consumer\"\nenable.auto.commit");
     Scenario::load("x", "x", &new, &on_kafka).unwrap_or_else(|problems| panic!("{problems}"));
+}
+
+#[test]
+fn clients_may_wait_for_each_other_but_not_in_a_cycle() {
+    let chain = SMALL.replace("every = \"5ms\"", "start = { when = 'joined', of = 'billing/2' }");
+    assert!(load(&chain).is_ok());
+    let cycle = chain.replace("members = 2", "members = 2\nstart = { when = 'done', of = 'shop' }");
+    let problems = load(&cycle).unwrap_err().to_string();
+    assert_eq!(problems.matches("can never start").count(), 2, "{problems}");
 }

@@ -6,7 +6,7 @@ use retrial_plan::{
 };
 
 use super::{
-    cursor::{Cursor, within},
+    cursor::{Cursor, positive, within},
     programs,
     references::References,
     services::header,
@@ -25,6 +25,7 @@ pub(super) fn caller(
 ) {
     let requests = i64::try_from(caller.requests).unwrap_or(i64::MAX);
     within("requests", requests, 1..=MAX_REQUESTS, at, found);
+    positive("timeout", caller.timeout, at, found);
     within("retries", caller.retries, 0..=MAX_RETRIES, at, found);
     target(&caller.call, plan, references, at.value("call"), found);
     template(&caller.call, caller, at.value("call"), found);

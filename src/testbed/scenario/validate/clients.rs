@@ -268,6 +268,12 @@ impl Clients<'_> {
     }
 
     fn reader(&self, name: &str, plan: &ReaderPlan, at: Cursor<'_>, found: &mut Findings) {
+        // A malformed item has been reported and left out.
+        if plan.assign.is_empty() && found.problems.is_empty() {
+            found
+                .add(at.value("assign"), "`assign` must not be empty")
+                .help("list a partition, like orders-0");
+        }
         for (index, partition) in plan.assign.iter().enumerate() {
             self.references.partition(partition, at.item("assign", index), found);
         }

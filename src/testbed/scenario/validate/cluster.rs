@@ -15,7 +15,17 @@ pub(super) const MAX_BROKERS: i64 = 15;
 pub(super) const MAX_PARTITIONS: i64 = 256;
 
 pub(super) fn network(plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
-    check_probability("loss", plan.network.loss, at, found);
+    check_packet_loss("loss", plan.network.loss, at, found);
+}
+
+/// A lost packet arrives after one retransmission, so a link that lost all of them would deliver everything.
+pub(super) fn check_packet_loss(key: &str, value: f64, at: Cursor<'_>, found: &mut Findings) {
+    if !(0.0..1.0).contains(&value) {
+        let message =
+            format!("`{key}` cannot be {value}: expected a probability from 0 to below 1");
+        let help = "TCP retransmits lost packets. To cut a link, add a step with do = \"network-partition\"";
+        found.add(at.value(key), message).help(help);
+    }
 }
 
 pub(super) fn check_probability(key: &str, value: f64, at: Cursor<'_>, found: &mut Findings) {

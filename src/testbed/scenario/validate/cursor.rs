@@ -2,6 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use retrial_plan::Span;
+
 use crate::problem::{Findings, Place};
 use crate::tree::{Entry, Table, Value};
 
@@ -76,5 +78,12 @@ pub(super) fn within(
         let max = allowed.end();
         let message = format!("`{key}` cannot be {value}: expected a number from {min} to {max}");
         found.add(at.value(key), message);
+    }
+}
+
+/// Reports a duration of zero.
+pub(super) fn positive(key: &str, value: Span, at: Cursor<'_>, found: &mut Findings) {
+    if value.0.is_zero() {
+        found.add(at.value(key), format!("`{key}` cannot be 0s: expected a duration above zero"));
     }
 }

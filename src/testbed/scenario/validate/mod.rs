@@ -17,6 +17,7 @@ mod servers;
 mod services;
 mod settings;
 mod shares;
+mod starts;
 mod steps;
 mod top_level;
 mod transactions;

@@ -7,9 +7,9 @@ use retrial_plan::{
 };
 use retrial_types::{SortedMap, SortedSet};
 
-use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, check_probability, placed};
+use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, check_packet_loss, placed};
 use super::{
-    cursor::{Cursor, within},
+    cursor::{Cursor, positive, within},
     programs,
     references::References,
     settings,
@@ -41,6 +41,7 @@ impl Steps<'_> {
             }
             self.trigger(&step.trigger, at.inner("trigger"), found);
             self.action(&step.action, at.inner("action").only(), found);
+            has_effect(&step.action, at.inner("action").only(), found);
         }
         report_wait_cycles(&self.plan.steps, &ids, found);
     }
@@ -182,7 +183,7 @@ impl Steps<'_> {
             | Action::HealDisk { node: who } => self.disk(who, node, found),
             Action::LosePackets { probability, .. } => {
                 self.target(action, at, found);
-                check_probability("probability", *probability, at, found);
+                check_packet_loss("probability", *probability, at, found);
             }
             Action::Throttle { bytes_per_second, .. } => {
                 self.target(action, at, found);
@@ -192,7 +193,13 @@ impl Steps<'_> {
             Action::CreateTopic { partitions, replication_factor, .. } => {
                 within("partitions", *partitions, 1..=MAX_PARTITIONS, at, found);
                 let factor = replication_factor.unwrap_or(1);
-                within("replication-factor", factor, 1..=MAX_BROKERS, at, found);
+                within(
+                    "replication-factor",
+                    factor,
+                    1..=names.brokers + names.added.len() as i64,
+                    at,
+                    found,
+                );
             }
             Action::DeleteTopic { topic } => self.topic(topic, at, found),
             Action::AddPartitions { topic, partitions } => {
@@ -342,6 +349,12 @@ impl Steps<'_> {
                 self.references.node(node, at.value(key), found);
             }
             Target::Links(Links::Some(links)) => {
+                // A malformed item has been reported and left out.
+                if links.is_empty() && found.problems.is_empty() {
+                    found
+                        .add(at.value("links"), "`links` must not be empty")
+                        .help("list one, like \"b1 <-> b2\"");
+                }
                 for (index, link) in links.iter().enumerate() {
                     self.references.link(link, at.item("links", index), found);
                 }
@@ -382,6 +395,27 @@ impl Steps<'_> {
         } else if number.is_some_and(|number| number > MAX_BROKERS) {
             found.add(place, format!("at most {MAX_BROKERS} brokers are supported"));
         }
+    }
+}
+
+/// Reports a fault of size zero, which a verdict would count although it does nothing.
+fn has_effect(action: &Action, at: Cursor<'_>, found: &mut Findings) {
+    if let Some((lasts, _)) = action.end() {
+        positive("for", lasts, at, found);
+    }
+    match *action {
+        Action::Stall { lasts, .. }
+        | Action::FailCalls { lasts, .. }
+        | Action::FailLookups { lasts, .. }
+        | Action::DelayCommit { lasts, .. } => positive("for", lasts, at, found),
+        Action::Delay { by, .. } | Action::SlowDisk { by, .. } => positive("by", by, at, found),
+        Action::LosePackets { probability: 0.0, .. } => {
+            found.add(
+                at.value("probability"),
+                "`probability` cannot be 0: expected one above 0 and below 1",
+            );
+        }
+        _ => {}
     }
 }
 

@@ -7,14 +7,16 @@ use retrial_plan::{ChaosPlan, End, NodeRef, Plan, SetupPlan, Span};
 
 use super::settings::{self, CheckedSettings};
 use super::{
-    clients::Clients, cluster, cursor::Cursor, expectations::Expectations, names::Names,
-    references::References, steps::Steps,
+    clients::Clients,
+    cluster,
+    cursor::{Cursor, positive, within},
+    expectations::Expectations,
+    names::Names,
+    references::References,
+    steps::Steps,
 };
 use crate::problem::{Findings, Place};
 use crate::{glossary::did_you_mean, tree::Table};
-
-/// The maximum number of faults that `[chaos]` may generate.
-const MAX_FAULTS: u128 = 1000;
 
 /// The only supported Kafka profile, which supplies all defaults.
 const PROFILE: &str = "4.1";
@@ -61,6 +63,7 @@ pub(crate) fn plan(
         super::shares::state_topic(plan, given, broker, found);
     }
     Steps { references, plan }.all(top.list("step").collect(), found);
+    super::starts::starts(plan, top, found);
     if let Some(chaos) = &plan.chaos {
         self::chaos(plan, chaos, references, top.inner("chaos"), found);
     }
@@ -73,7 +76,15 @@ pub(crate) fn plan(
 /// Checks `[run]`, including that `limit` leaves enough time for the plan.
 fn run(plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
     cluster::check_probability("thread-switches", plan.run.thread_switches, at, found);
+    within("trials", plan.run.trials.unwrap_or(1), 1..=u16::MAX.into(), at, found);
+    if let End::At(end) = plan.run.end {
+        positive("end", end, at, found);
+    }
+    if let Some(timeout) = plan.run.idle_timeout {
+        positive("idle-timeout", timeout, at, found);
+    }
     let Some(limit) = plan.run.limit else { return };
+    positive("limit", limit, at, found);
     let mut messages = Vec::new();
     if let End::At(end) = plan.run.end
         && end > limit
@@ -138,7 +149,8 @@ fn chaos(
 ) {
     let has_no_nodes = chaos.nodes.as_ref().is_some_and(Vec::is_empty);
     for (key, is_empty) in [("faults", chaos.faults.is_empty()), ("nodes", has_no_nodes)] {
-        if is_empty {
+        // A malformed item has been reported and left out.
+        if is_empty && found.problems.is_empty() {
             found.add(at.value(key), format!("`{key}` must not be empty"));
         }
     }
@@ -159,15 +171,35 @@ fn chaos(
     if chaos.every.min.0 < Duration::from_millis(1) {
         found.add(at.value("every"), "the interval between faults must be at least 1ms");
     }
-    let faults = chaos.window().1.0.saturating_sub(chaos.window().0.0).as_millis()
-        / chaos.every.min.0.as_millis().max(1);
-    if faults > MAX_FAULTS {
-        let message =
-            format!("this could generate {faults} faults, but at most {MAX_FAULTS} are allowed");
-        found.add(at.value("until"), message).help("increase `every`, or decrease `until`");
+    positive("for", chaos.duration().max, at, found);
+    if !chaos.is_aimed() {
+        window(plan, chaos, at, found);
     }
-    if chaos.window().0 >= chaos.window().1 {
+}
+
+/// Checks that the window of `[chaos]` has room for a fault, and not for too many.
+fn window(plan: &Plan, chaos: &ChaosPlan, at: Cursor<'_>, found: &mut Findings) {
+    let ((from, until), most) = (chaos.window(), ChaosPlan::MAX_FAULTS);
+    let faults = until.0.saturating_sub(from.0).as_millis() / chaos.every.min.0.as_millis().max(1);
+    let first = Span(from.0 + chaos.every.min.0);
+    if faults > most as u128 {
+        let message =
+            format!("this could generate {faults} faults, but at most {most} are allowed");
+        found.add(at.value("until"), message).help("increase `every`, or decrease `until`");
+    } else if from >= until {
         found.add(at.value("until"), "`until` must be later than `from`");
+    } else if first > until {
+        let message =
+            format!("`until` cannot be {until}: the first fault comes at {first} or later");
+        found.add(at.value("until"), message).help("increase `until`, or decrease `every`");
+    } else if let End::At(end) = plan.run.end
+        && first >= end
+    {
+        let message =
+            format!("the first fault comes at {first} or later, but the run ends at {end}");
+        found
+            .add(at.value("from"), message)
+            .help("decrease `from` or `every`, or increase `run.end`");
     }
 }
 
