@@ -12,14 +12,16 @@ use std::{
 };
 
 use retrial_kernel::host_command;
-use retrial_machines::{cached_directory, java::JARS, java::compile, java::download, java::run};
+use retrial_machines::{
+    CacheError, cached_across_builds, java::JARS, java::compile, java::download, java::run,
+};
 use retrial_plan::Obstacle;
 
 use super::settings::{CLUSTER_ID, LOG_DIRECTORY, META_PROPERTIES, of_warm_up, to_text};
 
 /// The latest metadata version that Retrial can read. Newer releases can still write it.
 const NEWEST_METADATA: [u32; 2] = [4, 0];
-/// The CDS archive. It is created last, so its presence means that the release is prepared.
+/// The CDS archive.
 const CLASSES: &str = "rehearsed.jsa";
 const PROPERTIES: &str = "server.properties";
 
@@ -54,8 +56,8 @@ const JVM_OPTIONS: &[&str] = &[
 pub enum ReleaseError {
     #[error("{0} is neither a version such as 4.4.0 nor a directory")]
     Unknown(String),
-    #[error("Apache Kafka {name}: {what}: {error}")]
-    Prepare { name: String, what: &'static str, error: io::Error },
+    #[error("Apache Kafka {name}: {error}")]
+    Prepare { name: String, error: CacheError },
     #[error("{0}")]
     Unsupported(Obstacle),
 }
@@ -79,31 +81,33 @@ impl Release {
         if !is_directory && !name.starts_with(|first: char| first.is_ascii_digit()) {
             return Err(ReleaseError::Unknown(name.to_owned()));
         }
-        let about = |what, error| ReleaseError::Prepare { name: name.to_owned(), what, error };
-        let cached =
-            cached_directory(&format!("kafka-{}", name.trim_matches('/').replace('/', "-")));
-        let (directory, _lock) =
-            cached.map_err(|error| about("cannot create its cache directory", error))?;
-        let jars = if is_directory { given } else { &directory }.join(JARS);
-        if !is_directory && !jars.is_dir() {
-            report(&format!("downloading Apache Kafka {name} with Maven"));
-            let artifacts = [
-                ["org.apache.kafka", "kafka_2.13", name],
-                ["org.apache.kafka", "kafka-tools", name],
-                // Logs the broker's errors to stderr.
-                ["org.slf4j", "slf4j-simple", "1.7.36"],
-            ];
-            download(&artifacts, &directory)
-                .map_err(|error| about("Maven could not download it", error))?;
-        }
-        let class_path = class_path(&jars).map_err(|error| about("cannot list its jars", error))?;
-        let release = Release { directory, class_path };
-        if !release.directory.join(CLASSES).exists() {
+        let about = |what: &str, error: io::Error| CacheError::Failed(format!("{what}: {error}"));
+        let open = |directory: &Path| {
+            let jars = if is_directory { given } else { directory }.join(JARS);
+            let class_path =
+                class_path(&jars).map_err(|error| about("cannot list its jars", error));
+            class_path.map(|class_path| Release { directory: directory.to_owned(), class_path })
+        };
+        let make = |directory: &Path| {
+            if !is_directory {
+                report(&format!("downloading Apache Kafka {name} with Maven"));
+                let artifacts = [
+                    ["org.apache.kafka", "kafka_2.13", name],
+                    ["org.apache.kafka", "kafka-tools", name],
+                    // Logs the broker's errors to stderr.
+                    ["org.slf4j", "slf4j-simple", "1.7.36"],
+                ];
+                download(&artifacts, directory)
+                    .map_err(|error| about("Maven could not download it", error))?;
+            }
+            let release = open(directory)?;
             report(&format!("preparing Apache Kafka {name} for its first use"));
             release.format().map_err(|error| about("cannot format a log directory", error))?;
-            release.archive_classes().map_err(|error| about("it did not start", error))?;
-        }
-        Ok(release)
+            release.archive_classes().map_err(|error| about("it did not start", error))
+        };
+        cached_across_builds("kafka", name, make)
+            .and_then(|directory| open(&directory))
+            .map_err(|error| ReleaseError::Prepare { name: name.to_owned(), error })
     }
 
     /// Returns the `java` arguments that run a broker with this properties file. If debug logging is enabled, the
@@ -137,10 +141,6 @@ impl Release {
 
     fn format(&self) -> io::Result<()> {
         fs::write(self.directory.join(PROPERTIES), to_text(&of_warm_up(1, free_ports()?)))?;
-        let formatted = self.formatted();
-        if formatted.exists() {
-            fs::remove_dir_all(formatted)?;
-        }
         let own = self.version();
         let [major, minor] = own.min(NEWEST_METADATA);
         let metadata = format!("{major}.{minor}");

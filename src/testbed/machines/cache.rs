@@ -1,22 +1,32 @@
 //! Keeps what takes long to prepare in the user's cache directory, by the hash of all that it depends on.
+//!
+//! Each entry has a checksum of its files. One that does not match, as after a full disk or a clean-up, is made again.
 #![allow(clippy::disallowed_methods, reason = "the cache consists of real files")]
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     hash::{DefaultHasher, Hash, Hasher as _},
-    io,
+    io::{self, Read as _},
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     sync::{Mutex, PoisonError},
     time::{Duration, SystemTime},
 };
 
+use xxhash_rust::xxh3::Xxh3;
+
 /// How many entries of one kind are kept, and how long one is kept in any case, since a trial may be using it.
 const MAX_ENTRIES: usize = 8;
 const IN_USE: Duration = Duration::from_secs(3600);
 
-/// The file in an entry that marks it as complete. Its time is that of the last use.
+/// The file in an entry whose time is that of its last use.
 const USED: &str = "used";
+/// The file in an entry that has the checksum of the others. It is written last.
+const CHECKSUM: &str = "checksum";
+
+/// The entries that this process has verified, so that a sweep reads each only once.
+static INTACT: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// The entries that this process has failed to make, so that a sweep tries only once.
 static FAILURES: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
@@ -32,7 +42,7 @@ pub enum CacheError {
 }
 
 /// Creates and locks a directory in the user's cache. Other processes block until the returned file is closed.
-pub fn cached_directory(name: &str) -> io::Result<(PathBuf, fs::File)> {
+fn cached_directory(name: &str) -> io::Result<(PathBuf, fs::File)> {
     let of_user = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache"));
     let given = std::env::var_os("XDG_CACHE_HOME").and_then(|path| std::path::absolute(path).ok());
     let cache = given.or(of_user).ok_or_else(|| io::Error::other("HOME is not set"))?;
@@ -43,7 +53,7 @@ pub fn cached_directory(name: &str) -> io::Result<(PathBuf, fs::File)> {
     Ok((directory, lock))
 }
 
-/// Returns the entry of this kind with this key. If it is missing, `make` fills its empty directory.
+/// Returns the entry of this kind with this key. If it is missing or damaged, `make` fills its empty directory.
 ///
 /// # Errors
 /// Fails if the cache cannot be written, or if `make` fails or has failed before in this process.
@@ -52,15 +62,34 @@ pub fn cached(
     key: impl Hash,
     make: impl FnOnce(&Path) -> Result<(), CacheError>,
 ) -> Result<PathBuf, CacheError> {
+    cached_across_builds(kind, with_build(key), make)
+}
+
+/// Like [`cached`], for an entry that all builds of Retrial share.
+///
+/// # Errors
+/// Fails as [`cached`] does.
+pub fn cached_across_builds(
+    kind: &str,
+    key: impl Hash,
+    make: impl FnOnce(&Path) -> Result<(), CacheError>,
+) -> Result<PathBuf, CacheError> {
     let (cache, _lock) = cached_directory(kind)?;
+    entry_in(&cache, key, make)
+}
+
+fn entry_in(
+    cache: &Path,
+    key: impl Hash,
+    make: impl FnOnce(&Path) -> Result<(), CacheError>,
+) -> Result<PathBuf, CacheError> {
     let entry = cache.join(name_of(key));
     let failures = || FAILURES.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(why) = failures().get(&entry) {
         return Err(CacheError::Failed(why.clone()));
     }
-    if !entry.join(USED).exists() {
-        evict(&cache);
-        // An interrupted attempt may have left one.
+    if !is_intact(&entry) {
+        evict(cache);
         let _ = retrial_kernel::remove_tree(&entry);
         fs::create_dir(&entry)?;
         if let Err(error) = make(&entry) {
@@ -70,6 +99,7 @@ pub fn cached(
             }
             return Err(error);
         }
+        fs::write(entry.join(CHECKSUM), checksum(&entry))?;
     }
     mark_as_used(&entry)?;
     Ok(entry)
@@ -83,16 +113,61 @@ pub(crate) fn read_cached<T>(
     read: impl FnOnce(&Path) -> Option<T>,
 ) -> Option<T> {
     let (cache, _lock) = cached_directory(kind).ok()?;
-    let entry = Some(cache.join(name_of(key))).filter(|entry| entry.join(USED).exists())?;
+    let entry = Some(cache.join(name_of(with_build(key)))).filter(|entry| is_intact(entry))?;
     let result = read(&entry);
-    let _ = if result.is_some() { mark_as_used(&entry) } else { fs::remove_file(entry.join(USED)) };
+    let _ =
+        if result.is_some() { mark_as_used(&entry) } else { fs::remove_file(entry.join(CHECKSUM)) };
     result
+}
+
+fn is_intact(entry: &Path) -> bool {
+    let intact = || INTACT.lock().unwrap_or_else(PoisonError::into_inner);
+    let Ok(expected) = fs::read_to_string(entry.join(CHECKSUM)) else { return false };
+    let is_known = intact().contains(entry);
+    let is_intact = is_known || expected == checksum(entry);
+    intact().extend(is_intact.then(|| entry.to_owned()));
+    is_intact
+}
+
+/// Returns a hash of the names, modes and contents in an entry.
+fn checksum(entry: &Path) -> String {
+    let children = |directory: &Path| {
+        let all = fs::read_dir(directory).into_iter().flatten().flatten();
+        all.map(|child| child.path()).collect::<BTreeSet<_>>()
+    };
+    let (mut hasher, mut left) = (DefaultHasher::new(), children(entry));
+    left.retain(|path| !path.ends_with(USED) && !path.ends_with(CHECKSUM));
+    while let Some(path) = left.pop_first() {
+        let Ok(found) = path.symlink_metadata() else { continue };
+        (path.strip_prefix(entry).ok(), found.mode()).hash(&mut hasher);
+        if found.is_dir() {
+            left.extend(children(&path));
+        } else if found.is_file() {
+            hash_of_file(&path).ok().hash(&mut hasher);
+        } else {
+            fs::read_link(&path).ok().hash(&mut hasher);
+        }
+    }
+    format!("{:016x}", hasher.finish())
+}
+
+/// Returns the hash of a file's content.
+pub(crate) fn hash_of_file(file: &Path) -> io::Result<u128> {
+    let (mut file, mut hasher, mut buffer) = (fs::File::open(file)?, Xxh3::new(), vec![0; 1 << 16]);
+    while let read @ 1.. = file.read(&mut buffer)? {
+        hasher.update(&buffer[..read]);
+    }
+    Ok(hasher.digest128())
+}
+
+/// Adds this build of Retrial to a key, since another may make the entry differently.
+fn with_build(key: impl Hash) -> impl Hash {
+    (key, version_of(&std::env::current_exe().unwrap_or_default()))
 }
 
 fn name_of(key: impl Hash) -> String {
     let mut hasher = DefaultHasher::new();
-    // Another build of Retrial may make it differently.
-    (key, version_of(&std::env::current_exe().unwrap_or_default())).hash(&mut hasher);
+    key.hash(&mut hasher);
     format!("{:016x}", hasher.finish())
 }
 
@@ -122,5 +197,45 @@ fn evict(cache: &Path) {
         if used.is_none_or(|used| used + IN_USE < SystemTime::now()) {
             let _ = retrial_kernel::remove_tree(entry);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    use super::*;
+
+    /// True if an entry is made again after this has happened to it.
+    fn is_made_again(change: impl FnOnce(&Path) -> io::Result<()>) -> bool {
+        let (cache, mut made) = (tempfile::tempdir().unwrap(), 0);
+        let mut make = |entry: &Path| {
+            made += 1;
+            fs::create_dir_all(entry.join("data/empty"))?;
+            symlink("data", entry.join("link"))?;
+            Ok(fs::write(entry.join("data/rows"), "abc")?)
+        };
+        change(&entry_in(cache.path(), "key", &mut make).unwrap()).unwrap();
+        let entry = entry_in(cache.path(), "key", &mut make).unwrap();
+        assert_eq!(fs::read_to_string(entry.join("link/rows")).unwrap(), "abc");
+        made == 2
+    }
+
+    #[test]
+    fn an_entry_is_made_again_if_and_only_if_it_is_damaged() {
+        assert!(!is_made_again(mark_as_used));
+        for (file, text) in
+            [("data/rows", ""), ("data/rows", "abd"), ("data/used", ""), (CHECKSUM, "")]
+        {
+            assert!(is_made_again(|entry| fs::write(entry.join(file), text)), "{file}");
+        }
+        for path in ["data/rows", "data/empty", "link", CHECKSUM] {
+            assert!(
+                is_made_again(|entry| retrial_kernel::remove_tree(&entry.join(path))),
+                "{path}"
+            );
+        }
+        let unreadable = fs::Permissions::from_mode(0o200);
+        assert!(is_made_again(|entry| fs::set_permissions(entry.join("data/rows"), unreadable)));
     }
 }

@@ -16,20 +16,20 @@ const OPAQUE: &str = "user.overlay.opaque";
 const MAX_DEPTH: u32 = 100;
 
 /// Copies a tree with its modes and times, which may be the upper layer of an overlay. Follows no link, and omits sockets
-/// and FIFOs. Returns the number of its entries plus that of their bytes.
-pub(crate) fn copy_layer(from: &Path, to: &Path) -> io::Result<u64> {
+/// and FIFOs.
+pub(crate) fn copy_layer(from: &Path, to: &Path) -> io::Result<()> {
     copy(from, to, MAX_DEPTH)
 }
 
-fn copy(from: &Path, to: &Path, depth: u32) -> io::Result<u64> {
-    let (found, mut size) = (from.symlink_metadata()?, 1);
+fn copy(from: &Path, to: &Path, depth: u32) -> io::Result<()> {
+    let found = from.symlink_metadata()?;
     if found.is_dir() {
         let too_deep = || io::Error::other(format!("more than {MAX_DEPTH} directories are nested"));
         let depth = depth.checked_sub(1).ok_or_else(too_deep)?;
         fs::create_dir(to)?;
         for entry in fs::read_dir(from)? {
             let name = entry?.file_name();
-            size += copy(&from.join(&name), &to.join(&name), depth)?;
+            copy(&from.join(&name), &to.join(&name), depth)?;
         }
         let mut value = [0_u8];
         if rustix::fs::getxattr(from, OPAQUE, &mut value[..]).is_ok() {
@@ -37,17 +37,17 @@ fn copy(from: &Path, to: &Path, depth: u32) -> io::Result<u64> {
         }
         fs::set_permissions(to, found.permissions())?;
     } else if found.is_file() {
-        size += fs::copy(from, to)?;
+        fs::copy(from, to)?;
     } else if found.is_symlink() {
         symlink(fs::read_link(from)?, to)?;
     } else if found.file_type().is_char_device() {
         // A whiteout, which hides a file of the source. It is the only device that needs no privileges.
         rustix::fs::mknodat(CWD, to, FileType::CharacterDevice, Mode::empty(), 0)?;
     } else {
-        return Ok(0);
+        return Ok(());
     }
     let time = Timespec { tv_sec: found.mtime(), tv_nsec: found.mtime_nsec() };
     let times = Timestamps { last_access: time, last_modification: time };
     rustix::fs::utimensat(CWD, to, &times, AtFlags::SYMLINK_NOFOLLOW)?;
-    Ok(size)
+    Ok(())
 }

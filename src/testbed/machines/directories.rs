@@ -33,7 +33,6 @@ const INHERITED: [&str; 6] = ["tmp", "home", "var-tmp", "copied", "stubs", "mtim
 const SAVED: &str = "setup";
 const MANIFEST: &str = "manifest";
 const NOTE: &str = "note";
-const SIZE: &str = "size";
 
 /// The prefixes of a machine's working directory and of its private one.
 const WORK: &str = "work-";
@@ -170,7 +169,7 @@ impl TrialDirectories {
         let saved = cached(SAVED, with_host(key), |entry| {
             // They may have secrets.
             fs::set_permissions(entry, Permissions::from_mode(0o700))?;
-            fs::write(entry.join(SIZE), copy_machines(&self.trial, entry)?.to_string())?;
+            copy_machines(&self.trial, entry)?;
             fs::write(entry.join(MANIFEST), manifest)?;
             Ok(fs::write(entry.join(NOTE), note)?)
         });
@@ -183,9 +182,7 @@ impl TrialDirectories {
         let directories = Self::new(plan, seed).ok()?;
         let note = read_cached(SAVED, with_host(key), |entry| {
             Dependencies::are_unchanged(&fs::read(entry.join(MANIFEST)).ok()?).then_some(())?;
-            // Something that cleans up old files may have removed a part of it.
-            let size = copy_machines(entry, &directories.trial).ok()?;
-            (fs::read_to_string(entry.join(SIZE)).ok()? == size.to_string()).then_some(())?;
+            copy_machines(entry, &directories.trial).ok()?;
             fs::read_to_string(entry.join(NOTE)).ok()
         })?;
         Some((directories, note))
@@ -198,9 +195,8 @@ fn with_host(key: impl Hash) -> impl Hash {
     (key, variables, std::env::current_dir().ok(), std::env::temp_dir(), has_namespaces())
 }
 
-/// Returns the size of the copy, as [`copy_layer`] does.
-fn copy_machines(from: &Path, to: &Path) -> io::Result<u64> {
-    let sizes = fs::read_dir(from)?.map(|entry| {
+fn copy_machines(from: &Path, to: &Path) -> io::Result<()> {
+    fs::read_dir(from)?.try_for_each(|entry| {
         let name = entry?.file_name();
         match name.as_encoded_bytes() {
             own if own.starts_with(WORK.as_bytes()) => {
@@ -209,16 +205,15 @@ fn copy_machines(from: &Path, to: &Path) -> io::Result<u64> {
             own if own.starts_with(SYSTEM.as_bytes()) => {
                 copy_inherited(&from.join(&name), &to.join(&name))
             }
-            _ => Ok(0),
+            _ => Ok(()),
         }
-    });
-    sizes.sum()
+    })
 }
 
-fn copy_inherited(from: &Path, to: &Path) -> io::Result<u64> {
+fn copy_inherited(from: &Path, to: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(to)?;
-    let names = INHERITED.iter().filter(|name| from.join(name).exists());
-    names.map(|name| copy_layer(&from.join(name), &to.join(name))).sum()
+    let mut names = INHERITED.iter().filter(|name| from.join(name).exists());
+    names.try_for_each(|name| copy_layer(&from.join(name), &to.join(name)))
 }
 
 fn spawn_janitor(directory: &Path) -> io::Result<Child> {

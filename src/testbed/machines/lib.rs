@@ -30,7 +30,7 @@ mod spans;
 mod tuning;
 
 pub use brokers::{BROKER_PORT, Placement, add_brokers, bootstrap};
-pub use cache::{CacheError, cached, cached_directory, version_of};
+pub use cache::{CacheError, cached, cached_across_builds, version_of};
 pub use command::{CommandOutput, run_command, simulate};
 pub use compile_caches::preload_in_node;
 pub use contents::{

@@ -9,7 +9,6 @@ use std::{
 };
 
 use retrial_kernel::backdate;
-use xxhash_rust::xxh3::Xxh3;
 use zip::{CompressionMethod, ZipArchive, ZipWriter, result::ZipResult, write::SimpleFileOptions};
 
 const MANIFEST: &str = "META-INF/MANIFEST.MF";
@@ -46,15 +45,6 @@ fn manifest(jar: &mut Jar) -> BTreeMap<String, String> {
         .filter_map(|line| line.split_once(": "))
         .map(|(name, value)| (name.into(), value.into()))
         .collect()
-}
-
-/// Returns the hash of a file's content.
-pub(super) fn hash(file: &Path) -> io::Result<u128> {
-    let (mut file, mut hasher, mut buffer) = (File::open(file)?, Xxh3::new(), vec![0; 1 << 16]);
-    while let read @ 1.. = file.read(&mut buffer)? {
-        hasher.update(&buffer[..read]);
-    }
-    Ok(hasher.digest128())
 }
 
 /// Returns these jars and all that their manifests add to the class path; `None` if one cannot be told.

@@ -18,7 +18,7 @@ use retrial_plan::{Command, Plan};
 
 use super::jars;
 use crate::{
-    cache::{CacheError, cached, mark_as_used, version_of},
+    cache::{CacheError, cached, hash_of_file, mark_as_used, version_of},
     command::simulate,
     directories::{OWN_FILES, own_files_of},
     jvm_options::add_jvm_option,
@@ -188,7 +188,7 @@ impl Layout {
             return Ok(Layout { argument, unpacked: None });
         }
         let jar = folder.join(value);
-        let Some(hash) = jars::hash(&jar).ok().filter(|_| jars::is_spring_boot(&jar)) else {
+        let Some(hash) = hash_of_file(&jar).ok().filter(|_| jars::is_spring_boot(&jar)) else {
             return Ok(Layout::default());
         };
         let unpack = |entry: &Path| match jars::unpack(&jar, entry) {
@@ -212,7 +212,7 @@ impl Layout {
         let Some((index, replacement)) = &self.argument else { return };
         if let Some((hash, entry)) = &self.unpacked {
             // A set-up command may have built another jar on the machine.
-            if jars::hash(&program.directory.join(&program.arguments[*index]))
+            if hash_of_file(&program.directory.join(&program.arguments[*index]))
                 .is_ok_and(|own| own != *hash)
             {
                 return;
@@ -253,8 +253,8 @@ fn dump_error(message: String) -> CacheError {
 /// True if a machine has written other content to this jar of the host.
 fn is_replaced(jar: &Path, program: &Program) -> bool {
     let relative = program.files.source.as_ref().and_then(|source| jar.strip_prefix(source).ok());
-    let own = relative.and_then(|relative| jars::hash(&program.directory.join(relative)).ok());
-    own.is_some() && own != jars::hash(jar).ok()
+    let own = relative.and_then(|relative| hash_of_file(&program.directory.join(relative)).ok());
+    own.is_some() && own != hash_of_file(jar).ok()
 }
 
 /// True if a JVM has loaded classes from another jar with the name of one of these, as it does after a script's `cd`.
@@ -289,7 +289,7 @@ fn dump(program: &Program) -> Option<Result<PathBuf, CacheError>> {
     if jars.iter().any(|jar| is_replaced(jar, program)) || has_namesake(&jars, &sources, program) {
         return None;
     }
-    let hashes: Vec<_> = jars.iter().map(|jar| jars::hash(jar).ok()).collect();
+    let hashes: Vec<_> = jars.iter().map(|jar| hash_of_file(jar).ok()).collect();
     let key =
         (classes, &class_path, hashes, version_of(&program.host_path(&home.join("lib/modules"))));
     Some(cached("java-archives", key, |entry| {
