@@ -207,6 +207,8 @@ impl Session<'_> {
             variants: scenario.variants.len(),
             env: self.consent.given.names(),
         };
+        // Each edit shows its result at once, and may change the answer.
+        scenario.predict = None;
         let page = page(&scenario, &origin, &run_all(&scenario, seed), &[], None);
         Ok(html(&secrets::mask_file(&page)))
     }

@@ -19,7 +19,15 @@ const open = async (options) => {
     if (!isInside) console.log("request:", request.url());
   });
   await page.goto(address);
+  await page.waitForSelector(".scene");
+  console.log("all that it shows at first:", await page.title(), "|", await text(page, "main"));
+  await page.locator(".dots .point").click();
   await page.waitForSelector("canvas");
+  // The timeline is drawn after it has appeared.
+  await page.waitForFunction(() => {
+    const canvas = document.querySelector("canvas");
+    return canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height).data.some(Boolean);
+  });
   return page;
 };
 
@@ -49,7 +57,7 @@ const sizes = () =>
   );
 console.log("title:", await page.title());
 console.log("the finding:", await text(page, ".finding"));
-await moment("it opens with");
+await moment("the key moment");
 console.log("its letters can be read from the back:", ...(await sizes()));
 console.log("it is drawn, not too wide, and next is in view:", ...(await measure(page)));
 await page.locator("button.next").click();

@@ -4,15 +4,15 @@ import { html, render, useEffect, useMemo, useState } from "preact";
 import { data, t } from "data";
 import { Picture, Story } from "events";
 import { Run } from "run";
-import { Scenes } from "scenes";
+import { Scenes, asksAt, hasQuestion } from "scenes";
 import { Tables } from "tables";
 import { seconds } from "time";
 import { Finding, Verdicts } from "verdicts";
 
 const runs = data.runs.map((one) => new Run(one));
 
-/** Returns the event at which a run opens: its key moment. */
-const opening = (run) => run.scenes[run.opens][0];
+/** Returns the event of the key moment of a run. */
+const keyMoment = (run) => run.scenes[run.opens][0];
 
 /** The output of the real programs, with the time and the machine of each line. */
 const Output = ({ run }) => {
@@ -32,12 +32,12 @@ const Other = ({ other }) => html`<section class="other">
   <h2>${other.name}</h2>
   <p>${other.about ?? data.summary}</p>
   <${Finding} run=${other} />
-  <${Tables} run=${other} event=${opening(other)} height=${innerHeight * 0.6} />
+  <${Tables} run=${other} event=${keyMoment(other)} height=${innerHeight * 0.6} />
   <${Verdicts} run=${other} event=${-1} go=${() => {}} />
 </section>`;
 
 const HELP = [
-  "This is a recording of one run of a simulated Kafka cluster, not an illustration. It opens at the key moment. Press → to go forward, ← to go back, and Home to go to the start.",
+  "This is a recording of one run of a simulated Kafka cluster, not an illustration. Press → to go forward, ← to go back, and Home to go to the start.",
   "Each partition has a row for each replica, showing its offsets, and one for each group that reads it. Below them is the timeline of the whole run, with a lane for each machine; idle periods are compressed. Click an event to go to it. Hold Shift and scroll to zoom the timeline, and drag to pan.",
 ];
 
@@ -46,7 +46,12 @@ const App = () => {
   const [beside, setBeside] = useState(-1);
   const [all, setAll] = useState(false);
   const run = runs[chosen];
-  const [event, go] = useState(opening(run));
+  const [event, go] = useState(hasQuestion(run) ? run.scenes[0][0] : keyMoment(run));
+  const [answer, setAnswer] = useState(0);
+  // The title, the names of the variants and the details of the run would give away the answer.
+  const isAsking = asksAt(run, event) && !answer;
+  const title = isAsking ? t("Make a prediction") : data.title;
+  document.title = title;
 
   useEffect(() => {
     const scene = (now) => run.sceneAt(now);
@@ -68,7 +73,7 @@ const App = () => {
   const choose = (index) => {
     setChosen(index);
     if (index === beside) setBeside(-1);
-    go(opening(runs[index]));
+    go(keyMoment(runs[index]));
   };
   // The output may be long, and does not change with the moment.
   const output = useMemo(() => run.printed.length > 0 && html`<${Output} run=${run} />`, [run]);
@@ -76,12 +81,12 @@ const App = () => {
   const options = runs.map((one, index) => html`<option key=${index} value=${index}>${name(one)}</option>`);
   return html`<main>
     <header>
-      <h1>${data.title}</h1>
-      ${runs.length > 1 &&
+      <h1>${title}</h1>
+      ${!isAsking && runs.length > 1 &&
       html`<label>${t("Run")} <select value=${chosen} onChange=${(it) => choose(+it.target.value)}>${options}</select></label>`}
     </header>
-    <${Scenes} ...${{ run, event, go }} />
-    <div class="closer">
+    <${Scenes} ...${{ run, event, go, answer, setAnswer }} />
+    ${!isAsking && html`<div class="closer">
       <${Picture} ...${{ run, event, all, go }} />
       <div class="columns">
         <section>
@@ -113,7 +118,7 @@ const App = () => {
         ${run.result.stuck?.map((how) => html`<p>${how}</p>`)}
         <p>${t("{}, trace {}", run.head.engine, run.result.digest)}</p>
       </footer>
-    </div>
+    </div>`}
   </main>`;
 };
 

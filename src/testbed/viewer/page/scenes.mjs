@@ -53,19 +53,23 @@ const sizeOf = (text) => {
   return length < 130 ? "" : length < 230 ? "long" : "longer";
 };
 
-export const Scenes = ({ run, event, go }) => {
+export const hasQuestion = (run) => Boolean(data.predict) && run.name === "base";
+
+/** True if the question takes the place of this event. */
+export const asksAt = (run, event) => hasQuestion(run) && event === run.scenes[0][0];
+
+export const Scenes = ({ run, event, go, answer, setAnswer }) => {
   const height = useHeight();
   const scene = run.sceneAt(event);
   const isHere = run.scenes[scene][0] === event;
   const last = run.scenes.length - 1;
   const to = (index) => go(run.scenes[Math.min(Math.max(index, 0), last)][0]);
-  const [chosen, choose] = useState(0);
-  const asks = scene === 0 && isHere && data.predict && run.name === "base";
+  const asks = asksAt(run, event);
   // The summary and the finding would give away the answer.
-  const [text, kind] = asks && !chosen ? [t("What do you think?"), ""] : textOf(run, event, scene);
+  const [text, kind] = asks && !answer ? [t("What do you think?"), ""] : textOf(run, event, scene);
   return html`<section class="scene">
     ${!asks && html`<${Finding} run=${run} />`}
-    ${asks ? html`<${Question} ...${{ chosen, choose }} />` : html`<${Tables} ...${{ run, event }} height=${height - AROUND} />`}
+    ${asks ? html`<${Question} chosen=${answer} choose=${setAnswer} />` : html`<${Tables} ...${{ run, event }} height=${height - AROUND} />`}
     <div class="foot">
       <p class="says ${kind} ${sizeOf(text)}" aria-live="polite">
         <time>${seconds(run.events[event][0])}</time> ${text}
