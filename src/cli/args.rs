@@ -300,8 +300,8 @@ pub(super) struct Run {
     #[arg(value_parser = seed)]
     pub seed: Option<u64>,
 
-    /// Run every seed in this range, in parallel
-    #[arg(long, value_name = "A..=B", allow_negative_numbers = true)]
+    /// Run every seed in this range, in parallel [default for several files: their `run.seeds`]
+    #[arg(long, value_name = "A..=B", allow_negative_numbers = true, value_parser = seed_range)]
     pub seeds: Option<Seeds>,
 
     /// The variant to run: its id, `base` (the scenario without a variant) or `all`
@@ -682,6 +682,16 @@ impl FromStr for Seeds {
             one..=one
         };
         if range.is_empty() { Err("the range is empty".to_owned()) } else { Ok(Seeds(range)) }
+    }
+}
+
+/// Rejects a single number, which looks like a count and would run one seed.
+fn seed_range(text: &str) -> Result<Seeds, String> {
+    match text.parse::<u64>() {
+        Ok(number @ 2..) => {
+            Err(format!("pass --seeds 1..={number} for that many, or --seed {number} for that one"))
+        }
+        _ => text.parse(),
     }
 }
 

@@ -9,8 +9,8 @@ use anyhow::{Context, bail};
 use retrial_checker::Trial;
 use retrial_locate::{State, locate};
 use retrial_report::{
-    BASE, Notices, RELEASE, Tally, Tone, closing, difference, logs, trial_page, variant_line,
-    write_trace,
+    BASE, Notices, RELEASE, Tally, Tone, closing, count, difference, logs, trial_page,
+    variant_line, write_trace,
 };
 use retrial_scenario::Problems;
 use retrial_trial::Release;
@@ -97,6 +97,9 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
     set_exercises_apart(&mut loaded, &args.paths, streams)?;
     loaded.iter_mut().for_each(|it| it.origin.env = streams.consent.given.names());
     let mut cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
+    if args.seeds.is_none() && args.seed.is_none() {
+        use_seeds_of_files(args, &loaded, &mut cases, streams)?;
+    }
     cases.iter_mut().try_for_each(|case| streams.consent.admit(&mut case.plan))?;
     let plans: Vec<_> = cases.iter().map(|case| &*case.plan).collect();
     streams.eprint(&streams.consent.unused(&plans))?;
@@ -116,6 +119,37 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         outputs::clear(file, outputs::Kind::Page).context("failed to write the page")?;
     }
     Ok(Ok((loaded, cases)))
+}
+
+/// Gives the cases of a test the `run.seeds` of their files. An exercise is a test even alone, since one seed is easy to pass.
+fn use_seeds_of_files(
+    args: &Run,
+    loaded: &[Loaded],
+    cases: &mut [Case],
+    streams: &mut Streams,
+) -> io::Result<()> {
+    let mut left_out = 0;
+    for Loaded { scenario, origin } in loaded {
+        let (file, seeds, own) = (&origin.file, &scenario.seeds, scenario.plan.run.seed);
+        if *seeds == (own..=own) || (is_one_file(args) && scenario.game.is_none()) {
+            continue;
+        }
+        // Retrial's own tests run the thousands of trials of its lessons.
+        let is_lesson = scenario.game.is_none() && lessons::is_name(Path::new(file));
+        if is_lesson || (args.trace.is_some() && !is_full_report(args)) {
+            left_out += 1;
+        } else {
+            let of_file = cases.iter_mut().filter(|case| case.origin.file == *file);
+            of_file.for_each(|case| case.seeds = seeds.clone());
+        }
+    }
+    if left_out > 0 {
+        streams.eprint(&format!(
+            "note: the run.seeds of {} are left out: built-in lessons and --trace use one seed\n",
+            count(left_out, "file")
+        ))?;
+    }
+    Ok(())
 }
 
 /// Leaves out the games that come with Retrial, unless they are named. They fail until a copy of them is solved.

@@ -51,6 +51,7 @@ fn conflicting_flags_are_rejected() {
         "retrial",
         "retrial run a --seed 1 --seeds 1..=2",
         "retrial run a --seeds 1..=2 --trace t",
+        "retrial run a --seeds 1000",
         "retrial run a --jobs 0",
         "retrial walk a",
     ] {

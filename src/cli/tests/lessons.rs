@@ -1,5 +1,7 @@
 //! The lessons that come with the binary. Tests run in the crate's directory, which has no `scenarios`.
 
+use std::path::Path;
+
 use super::super::{Exit, scenarios};
 use super::commands::{assert_has, output_of, retrial, text_of};
 
@@ -30,8 +32,29 @@ fn all_lessons_pass_and_the_exercise_runs_only_if_it_is_named() {
     let (exit, out, err) = retrial(&["run", "lessons", "--variant=base"]);
     assert_eq!(exit, Exit::AsExpected, "{out}{err}");
     assert_has(&out, &["01-a-topic-is-a-few-logs", "31-a-queue"]);
-    assert_has(&err, &["30-make-it-survive is an exercise"]);
+    assert_has(&err, &["30-make-it-survive is an exercise", "run.seeds of 30 files are left out"]);
     assert_eq!(retrial(&["run", "30-make-it-survive"]).2, "");
+}
+
+#[test]
+fn the_exercise_fails_with_fixes_that_pass_only_some_seeds() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("mine.scenario.toml");
+    let text = text_of("../../scenarios/games/30-make-it-survive.scenario.toml".as_ref());
+    scenarios::write(&file, &text.replace("1..=1000", "1..=20")).unwrap();
+    let fixes = [
+        "--set=topics.payments.replication-factor=3",
+        "--set=producers.shop.config.acks=all",
+        "--set=producers.shop.config.enable.idempotence=true",
+        "--set=producers.shop.config.delivery.timeout.ms=120000",
+    ];
+    let run = |path: &Path, flag: &str| {
+        retrial(&[&["run", path.to_str().unwrap(), flag], &fixes[..]].concat()).0
+    };
+    let lucky = (1..=20).find(|seed| run(&file, &format!("--seed={seed}")) == Exit::AsExpected);
+    for path in [dir.path(), &file] {
+        assert_eq!(run(path, &format!("--set=run.seed={}", lucky.unwrap())), Exit::NotAsExpected);
+    }
 }
 
 #[test]

@@ -151,13 +151,6 @@ impl<'de> Deserialize<'de> for Seeds {
                 f.write_str("a range of seeds, like \"1..=200\"")
             }
 
-            fn visit_i64<E: de::Error>(self, seed: i64) -> Result<Seeds, E> {
-                match u64::try_from(seed) {
-                    Ok(seed) => Ok(Seeds(seed..=seed)),
-                    Err(_) => Err(E::invalid_value(de::Unexpected::Signed(seed), &self)),
-                }
-            }
-
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Seeds, E> {
                 range(text)
                     .map(Seeds)

@@ -52,8 +52,8 @@ pub fn schema() -> Value {
         definitions[filled]["required"] = json!([]);
     }
     definitions["RunPlan"]["properties"]["seeds"] = json!({
-        "type": ["string", "integer"],
-        "description": "The seeds that a sweep runs: \"1..=50\".",
+        "type": "string",
+        "description": "The seeds that `retrial run` tries for a directory, several files or a game: \"1..=50\".",
     });
     for (table, key, default) in DEFAULTS {
         let default: Value = serde_json::from_str(default).expect("written above as JSON");
