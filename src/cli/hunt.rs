@@ -4,6 +4,7 @@
 use std::{
     ops::ControlFlow,
     path::Path,
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
@@ -142,7 +143,8 @@ fn search(
     let began = Instant::now();
     let mut saved = began;
     let mut line = LiveLine::new(streams);
-    let searched = hunt.run(before.seeds, threads(args.jobs), |of_seed| {
+    let stop = AtomicBool::new(false);
+    let searched = hunt.run_until(before.seeds, threads(args.jobs), &stop, |of_seed| {
         journal.summary.merge(of_seed);
         let summary = &journal.summary;
         let rate = (summary.trials - before.trials) as f64 / began.elapsed().as_secs_f64();
@@ -154,10 +156,15 @@ fn search(
             let _ = journal.save();
         }
         let is_late = args.time.is_some_and(|time| began.elapsed() >= time.0);
-        let ends = is_late || interrupt.is_pressed() || is_over(args, summary);
-        if ends { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        // A seed that is under way may have the only finding.
+        stop.store(is_late || interrupt.is_pressed(), Ordering::Relaxed);
+        if is_over(args, summary) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     line.finish();
+    if searched.is_err() && !journal.summary.found.is_empty() {
+        journal.save()?;
+        print_summary(journal, args, streams)?;
+    }
     searched?;
     Ok(interrupt.finish())
 }

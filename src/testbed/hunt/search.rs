@@ -8,6 +8,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     str::FromStr,
     sync::Arc,
+    sync::atomic::{AtomicBool, Ordering},
     thread,
 };
 
@@ -140,12 +141,26 @@ impl Hunt {
         threads: usize,
         report: impl FnMut(Summary) -> ControlFlow<()> + Send,
     ) -> Result<(), HuntError> {
+        self.run_until(done, threads, &AtomicBool::new(false), report)
+    }
+
+    /// Like [`Self::run`], but begins no further seed once `stop` is set. Those that have begun are still reported.
+    ///
+    /// # Errors
+    /// Fails as [`Self::run`] does.
+    pub fn run_until(
+        &self,
+        done: u64,
+        threads: usize,
+        stop: &AtomicBool,
+        report: impl FnMut(Summary) -> ControlFlow<()> + Send,
+    ) -> Result<(), HuntError> {
         let waiting = BTreeMap::new();
         let queue = Lock::new(Queue { begun: done, done, waiting, ending: None, report });
         let cache = CoverageCache::default();
         thread::scope(|scope| {
             for _ in 0..threads {
-                scope.spawn(|| self.work(&queue, &cache));
+                scope.spawn(|| self.work(&queue, &cache, stop));
             }
         });
         queue.into_inner().ending.unwrap_or(Ok(()))
@@ -155,8 +170,9 @@ impl Hunt {
         &self,
         queue: &Lock<Queue<impl FnMut(Summary) -> ControlFlow<()>>>,
         cache: &CoverageCache,
+        stop: &AtomicBool,
     ) {
-        loop {
+        while !stop.load(Ordering::Relaxed) {
             let Some(number) = queue.lock().take() else { return };
             let Some((space, seed)) = self.seed(number) else { return };
             let run = AssertUnwindSafe(|| {
