@@ -155,3 +155,10 @@ fn the_error_handling_of_every_sample_is_reached() {
 fn an_error_hits_each_call_of_a_record_to_one_endpoint() {
     twins("last-of-four-calls", "--only error", LOSES);
 }
+
+#[test]
+#[ignore = "needs Go"]
+fn an_unexpected_output_is_no_allowed_duplicate() {
+    let report = twins("refund-after-retry", "--only error", "✗ worker writes a wrong value");
+    assert!(report.contains("value.refund=") && !report.contains("duplicates work"), "{report}");
+}

@@ -7,15 +7,16 @@
 //!    store counts only as long as it has that value. A hand-written entry masks all that its pattern leaves open. A running
 //!    total that has redelivered records once more counts twice (`repeats`).
 //! 3. Otherwise it counts as an alternative, if the contract permits that one and a fault was injected in this round.
-//! 4. Nothing else counts. What belongs to no record is compared by its number or its final value (`totals`).
+//! 4. Nothing else counts. What belongs to no record is compared by its number or its final value (`totals`). What is left
+//!    then is `unexpected`, and never passes.
 //!
 //! A record is complete if each output that it owes counts once, or if an alternative does.
 //!
 //! That is sound because an id is a value of one record alone, so only work on that record can have written it. Each output
 //! counts for at most one owed output of a record, so a loss leaves one with nothing, a repetition gives one two, and an
 //! altered or swapped value is a loss. Where the rule finds nothing, `propose` may suggest an addition to the contract. The
-//! judge applies that like any other entry, so that the trial can go on, but records the [`Assumption`]. If a verdict depends
-//! on it, `questions` makes that verdict unknown. So no guess turns a violation into a pass.
+//! judge applies that like any other entry, so that the trial can go on, but records the [`Assumption`]. `questions` asks
+//! about each, which makes the verdict unknown. So no guess turns a violation into a pass.
 
 use std::collections::BTreeSet;
 
@@ -27,9 +28,9 @@ use crate::{
     ids::{self, Slots, Work},
     items::{Fields, Item, is_masked, items, lists, payload, without_indices},
     ledger::{Assumption, Ledger, Origin, Write},
-    repeats::repeated,
+    repeats::{Growth, growth, repeated},
     serial::Class,
-    template::{self, Known, contrast, differences, number},
+    template::{self, Known, contrast, differences},
     terms::{Destination, Owed, Terms},
 };
 
@@ -65,12 +66,10 @@ pub(crate) enum Eligible {
 
 /// Suggests additions to a contract, each with the line that adds it. The judge checks them, and records that it has used one.
 pub(crate) trait Proposer {
-    /// Returns the fields to mask in an output that differs in these.
-    fn mask(
-        &self,
-        destination: &Destination,
-        differing: &[&String],
-    ) -> Option<(Vec<String>, String)>;
+    /// True if a retry may have changed these fields.
+    fn may_vary(&self, fields: &[String]) -> bool;
+    /// Returns the line that masks them.
+    fn mask_line(&self, destination: &Destination, fields: &[String]) -> String;
     /// Returns the alternatives that an item may be for an input, the narrowest first.
     fn alternatives(
         &self,
@@ -245,9 +244,12 @@ impl Judge<'_> {
     ) -> bool {
         let cause = &destination.templates[owed.template];
         let slots = self.ledger.inputs[work].slots_for(item);
+        // A list may have a record twice. An id in a new field, such as `refund_of`, is no repetition.
+        let is_listed_again = ids >= 2 * owed.ids
+            && item.fields.keys().all(|name| longest_match(&cause.content, name).is_some());
         if ids == 0 {
             return destination.compared(&item.fields) == owed.fields;
-        } else if cause.batched || item.named.len() > 1 || ids >= 2 * owed.ids {
+        } else if cause.batched || item.named.len() > 1 || is_listed_again {
             return template::contains(&item.fields, &expected(destination, owed, slots));
         }
         let (mut content, mut fields, mut expected) =
@@ -307,25 +309,50 @@ impl Judge<'_> {
         else {
             return;
         };
-        let differing = differences(&actual, &expected);
-        let has_grown = |name: &&String| {
-            number(&actual, name)
-                .zip(number(&expected, name))
-                .is_some_and(|(new, old)| new.abs() > old.abs())
-        };
-        if in_entry(effect) > 0 && !differing.is_empty() && differing.iter().all(has_grown) {
-            // The entry was right, and only its counters have grown since: the work was done again.
-            return reading.effects.extend([(work, effect); 2]);
-        }
+        let differing = Vec::from_iter(differences(&actual, &expected).into_iter().cloned());
         let how = contrast(&actual, &expected);
-        if let Some((fields, answer)) = self.proposer.mask(destination, &differing)
-            && let Some((effect, _)) = find(&fields)
+        let assume = |effect| {
+            let answer = self.proposer.mask_line(destination, &differing);
+            Assumption { work, effect, how: how.clone(), answer }
+        };
+        if in_entry(effect) > 0
+            && let Some(growth) = growth(self.ledger, write, work, [&actual, &expected])
+        {
+            reading.effects.extend([(work, effect); 2]);
+            reading.assumptions.extend((growth == Growth::Unexplained).then(|| assume(effect)));
+        } else if self.proposer.may_vary(&differing)
+            && let Some((effect, _)) = find(&differing)
         {
             reading.effects.push((work, *effect));
-            reading.assumptions.push(Assumption { work, effect: *effect, how, answer });
+            reading.assumptions.push(assume(*effect));
         } else if write.output.medium != Medium::Printed && destination.asked.is_none() {
             reading.differing.push((work, how));
         }
+    }
+
+    /// Returns the fields in which an item differs from the most similar output that an input owes there.
+    pub fn difference(&self, destination: &Destination, item: &Item, work: Work) -> Option<Fields> {
+        let slots = self.ledger.inputs[work].slots_for(item);
+        let all = destination.owed.get(&self.class(work))?.iter().map(|owed| {
+            let expected = expected(destination, owed, slots);
+            let field =
+                |name: &String| (name.clone(), item.fields.get(name).cloned().unwrap_or_default());
+            differences(&item.fields, &expected).into_iter().map(field).collect()
+        });
+        all.min_by_key(Fields::len)
+    }
+
+    /// Returns the inputs whose ids an item has, or else the one that its output copies.
+    pub fn mentioned(&self, output: &Output, item: &Item) -> Vec<Work> {
+        let mut works: Vec<_> = item.named.iter().map(|(work, _)| *work).collect();
+        works.extend(works.is_empty().then(|| self.ledger.copied_in(&output.content)).flatten());
+        works
+    }
+
+    /// True if an item has the content of an alternative in the contract, whether or not it counts as one.
+    pub fn is_permitted(&self, output: &Output, item: &Item, work: Work) -> bool {
+        longest_match(&self.terms.setup.contract.permit, &output.destination)
+            .is_some_and(|(_, alternative)| self.replaced(alternative, item, work).is_some())
     }
 
     /// Counts an item as an alternative for each input that it belongs to, if the contract permits that or one is proposed.
@@ -333,16 +360,22 @@ impl Judge<'_> {
         if matches!(output.change, Change::Delete(_)) {
             return;
         }
-        let mut works: Vec<_> = item.named.iter().map(|(work, _)| *work).collect();
-        works.extend(works.is_empty().then(|| self.ledger.copied_in(&output.content)).flatten());
+        let mut works = self.mentioned(output, item);
         works.retain(|work| !reading.diverted.contains(work));
         let permitted = longest_match(&self.terms.setup.contract.permit, &output.destination);
         for work in works {
+            // A second one, such as an alert beside a dead letter, is no repetition.
+            let first = self.ledger.inputs[work].diverted_to.as_ref();
+            let is_first = first.is_none_or(|first| *first == output.destination);
+            let replaced = |alternative: &Alternative| {
+                let may_count = is_first || alternative.instead_of.is_some();
+                self.replaced(alternative, item, work).filter(|_| may_count)
+            };
             let effect = match permitted {
-                Some((_, alternative)) => self.replaced(alternative, output, item, work),
+                Some((_, alternative)) => replaced(alternative),
                 None => self.proposer.alternatives(self, output, item, work).into_iter().find_map(
                     |(proposed, answer)| {
-                        let effect = self.replaced(&proposed, output, item, work)?;
+                        let effect = replaced(&proposed)?;
                         reading.assumptions.push(Assumption {
                             work,
                             effect,
@@ -361,13 +394,7 @@ impl Judge<'_> {
     }
 
     /// Returns the effect that an item is for an input under this alternative; `None` unless it has the required content.
-    fn replaced(
-        &self,
-        alternative: &Alternative,
-        output: &Output,
-        item: &Item,
-        work: Work,
-    ) -> Option<usize> {
+    fn replaced(&self, alternative: &Alternative, item: &Item, work: Work) -> Option<usize> {
         let input = &self.ledger.inputs[work];
         let known = Known { input: Some(input.slots_for(item)), previous: None };
         let present =
@@ -390,10 +417,7 @@ impl Judge<'_> {
             };
             let repeated = input.repetitions.iter().map(values).filter(|words| !words.is_empty());
             let has_payload = repeated.chain([self.payload_words(work)]).any(has);
-            // A second one, such as an alert beside a dead letter, is no repetition.
-            let is_first =
-                input.diverted_to.as_ref().is_none_or(|first| *first == output.destination);
-            return (is_first && has_payload).then(|| self.terms.alternative());
+            return has_payload.then(|| self.terms.alternative());
         };
         let destination = self.terms.destinations.get(&**name)?;
         let all = (destination.first_effect..).zip(destination.owed.get(&self.class(work))?);

@@ -150,6 +150,14 @@ pub(crate) struct Assumption {
     pub answer: String,
 }
 
+/// What only Kafka's final logs can tell.
+pub trait FinalLogs {
+    /// Returns the number of committed copies of a record.
+    fn copies(&self, record: &RecordId) -> usize;
+    /// True if the group had to process this record of a simulated producer.
+    fn is_required(&self, group: &str, producer: &str, number: u64) -> bool;
+}
+
 pub(crate) struct Write {
     pub event: EventId,
     pub at: u64,
@@ -163,6 +171,8 @@ pub(crate) struct Write {
     pub next: Option<usize>,
     /// True if it or an earlier write has set the entry.
     has_been_set: bool,
+    /// True if its round has had a malformed or rejected input, whose outputs need have no id.
+    pub follows_bad_record: bool,
     pub credits: Vec<Credit>,
     pub assumptions: Vec<Assumption>,
     /// Its items that count for no input.
@@ -170,6 +180,11 @@ pub(crate) struct Write {
 }
 
 impl Write {
+    /// Returns how often it exists.
+    pub fn copies(&self, logs: &dyn FinalLogs) -> usize {
+        self.output.record.as_ref().map_or(1, |record| logs.copies(record))
+    }
+
     /// True if it removes an entry that no write has set. The removal itself is then what remains, and a later one does not
     /// undo it: `DELETE /me` removes another entry for each user.
     pub fn is_bare_removal(&self) -> bool {
@@ -207,6 +222,8 @@ pub(crate) struct Ledger {
     pub sent: HashMap<RecordId, usize>,
     /// The inputs for which nothing is owed, as in [`ProgramEvent::Waived`](retrial_history::ProgramEvent::Waived).
     pub waived: HashMap<Origin, Option<Irregularity>>,
+    /// See [`Write::follows_bad_record`].
+    pub has_bad_record: bool,
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
     /// See [`ContractPlan::merged`].
@@ -322,6 +339,7 @@ impl Ledger {
             previous: None,
             next: None,
             has_been_set: false,
+            follows_bad_record: self.has_bad_record,
             credits: Vec::new(),
             assumptions: Vec::new(),
             unmatched: Vec::new(),

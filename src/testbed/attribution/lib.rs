@@ -23,6 +23,7 @@
 //! | `declared` | the hand-written entries, and the ids that programs declare |
 //! | `repeats` | recognizes a running total that has counted a redelivered record again |
 //! | `turns` | finds the record for which a wrong running total was written |
+//! | `unexpected` | accounts for the outputs that count for no record |
 //! | `totals` | compares the outputs that belong to no single record |
 //! | `questions` | finds the proposals on which a verdict depends |
 //! | `fold` | applies those to each event, and returns the events that follow |
@@ -44,9 +45,10 @@ mod terms;
 mod tests;
 mod totals;
 mod turns;
+mod unexpected;
 
 pub use fold::{Attribution, Derived};
-pub use propose::{Inconclusive, PlantedIds, Proposal, hint, propose};
+pub use ledger::FinalLogs;
+pub use propose::{Inconclusive, PlantedIds, Proposal, hint, looks_like_work, propose};
 pub use serial::SerialRun;
 pub use terms::Terms;
-pub use totals::FinalLogs;

@@ -1,4 +1,4 @@
-//! Finds what would be a violation, had the judge not followed a proposal. A proposal that changed nothing is no question.
+//! Finds what would be a violation, had the judge not followed a proposal.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -8,9 +8,9 @@ use retrial_plan::{ContractPlan, Untested};
 use crate::{
     ids::Work,
     judge::Judge,
-    ledger::{Assumption, Origin},
+    ledger::{Assumption, FinalLogs, Origin, Write},
     terms::Destination,
-    totals::FinalLogs,
+    unexpected::is_waived,
 };
 
 /// A question, with the event that shows it.
@@ -24,19 +24,19 @@ pub(crate) struct Questions<'q> {
     /// How often each input has each effect at the end, without any assumption.
     certain: BTreeMap<(Work, usize), usize>,
     /// The assumptions under which it has further ones, each with its write.
-    assumed: Vec<(EventId, &'q Assumption)>,
+    assumed: Vec<(&'q Write, &'q Assumption)>,
 }
 
 impl<'q> Questions<'q> {
     pub fn new(judge: &'q Judge<'q>, of: &'q Arc<str>, logs: &'q dyn FinalLogs) -> Self {
         let (mut certain, mut assumed) = (BTreeMap::new(), Vec::new());
         for write in &judge.ledger.writes {
-            let copies = write.output.record.as_ref().map_or(1, |record| logs.copies(record));
+            let copies = write.copies(logs);
             for credit in write.credits.iter().filter(|_| copies > 0) {
                 let key = (credit.work, credit.effect);
                 match write.assumptions.iter().find(|assumed| (assumed.work, assumed.effect) == key)
                 {
-                    Some(assumption) => assumed.push((write.event, assumption)),
+                    Some(assumption) => assumed.push((write, assumption)),
                     None => *certain.entry(key).or_default() += copies,
                 }
             }
@@ -44,15 +44,33 @@ impl<'q> Questions<'q> {
         Questions { judge, of, logs, certain, assumed }
     }
 
-    pub fn all(&self) -> Vec<Asked> {
+    /// `doubtful` are the writes that count for nothing, and that no verdict covers.
+    pub fn all(&self, doubtful: &[&Write]) -> Vec<Asked> {
         let works = 0..self.judge.ledger.inputs.len();
         let of_inputs =
             works.flat_map(|work| self.of_waivers(work).into_iter().chain(self.of_rejection(work)));
-        self.of_assumptions()
-            .chain(of_inputs)
-            .chain(self.of_serial_run())
-            .chain(self.of_late_output())
-            .collect()
+        let mut all = Vec::from_iter(self.of_assumptions().chain(self.of_unexpected(doubtful)));
+        let late = self.of_late_output();
+        if let Some((_, late)) = &late {
+            // Serial runs that wait longer will expect it.
+            all.retain(|(_, other)| {
+                other.about != Some(Deviation::Unexpected) || other.outputs != late.outputs
+            });
+        }
+        all.into_iter().chain(of_inputs).chain(self.of_serial_run()).chain(late).collect()
+    }
+
+    fn of_unexpected(&self, writes: &[&Write]) -> impl Iterator<Item = Asked> {
+        writes.iter().map(|write| {
+            let name = Untested::Unexpected(&write.output.destination).to_string();
+            self.unexpected(write, Question::waiver(&name, "they do no harm"))
+        })
+    }
+
+    fn unexpected(&self, Write { event, output, .. }: &Write, answer: String) -> Asked {
+        let (outputs, what) =
+            (vec![output.destination.clone()], format!("unexpected output: {output}"));
+        (Some(*event), self.ask(Deviation::Unexpected, outputs, what, answer))
     }
 
     fn count(&self, work: Work, effect: usize) -> usize {
@@ -92,15 +110,19 @@ impl<'q> Questions<'q> {
 
     fn of_assumptions(&self) -> impl Iterator<Item = Asked> {
         let Judge { terms, ledger, .. } = self.judge;
-        self.assumed.iter().filter_map(|(event, Assumption { work, effect, how, answer })| {
+        self.assumed.iter().filter_map(|(write, Assumption { work, effect, how, answer })| {
+            if ledger.is_waived(*work) || terms.is_asked(*effect) {
+                return None;
+            }
             let is_whole = *effect == terms.alternative();
             let lacking = self.lacking(*work, |owed| is_whole || owed == *effect, is_whole);
             let owed = terms.owed(&self.judge.class(*work));
             let is_incomplete =
                 is_whole && owed.iter().any(|effect| self.count(*work, *effect) == 0);
-            let is_excused = self.count(*work, terms.alternative()) > 0 || ledger.is_waived(*work);
+            let is_excused = self.count(*work, terms.alternative()) > 0;
             if is_excused || (lacking.is_empty() && !is_incomplete) {
-                return None;
+                let is_open = !is_waived(self.judge, &write.output.destination);
+                return is_open.then(|| self.unexpected(write, answer.clone()));
             }
             let at = if lacking.is_empty() {
                 "its effect".into()
@@ -108,7 +130,7 @@ impl<'q> Questions<'q> {
                 format!("its usual output at {}", lacking.join(" and "))
             };
             let what = format!("{} lacks {at}. Instead, {how}", ledger.inputs[*work]);
-            Some((Some(*event), self.ask(Deviation::Shortfall, lacking, what, answer.clone())))
+            Some((Some(write.event), self.ask(Deviation::Shortfall, lacking, what, answer.clone())))
         })
     }
 

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     ids::Work,
-    items::Item,
-    ledger::Given,
+    items::{Fields, Item},
+    ledger::{Given, Ledger, Write},
     serial::Class,
     template::{SERIAL, differences, has_placeholder, increment, number},
     terms::{Destination, Owed},
@@ -55,6 +55,62 @@ pub(crate) fn repeated(
     let effects =
         all.filter(is_repeated).map(|(work, index)| (work, destination.first_effect + index));
     effects.min_by_key(|&(work, effect)| inputs[work].count(effect))
+}
+
+/// Why a number is beyond its value in the serial run.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Growth {
+    /// It has the shares of some records again.
+    Repeated,
+    /// Repeated work may have led to it, and so may a bug.
+    Unexplained,
+}
+
+/// Compares a write with the right value that its entry had, if one record alone writes that. `None` means a wrong value.
+///
+/// The serial run does not show whether such a number is a counter. So only a redelivery explains a multiple of it.
+pub(crate) fn growth(
+    ledger: &Ledger,
+    write: &Write,
+    work: Work,
+    [actual, expected]: [&Fields; 2],
+) -> Option<Growth> {
+    let input = &ledger.inputs[work];
+    let rewrites = std::iter::successors(write.previous, |at| ledger.writes[*at].previous).count();
+    let all = differences(actual, expected).into_iter().map(|name| {
+        let (new, old) = number(actual, name).zip(number(expected, name))?;
+        let is_multiple =
+            |most: usize| (2..=most).any(|times| increment(old * times as f64, new) == 0);
+        if new.abs() <= old.abs() || new * old < 0.0 {
+            None
+        } else if is_multiple(input.receipts.len()) {
+            Some(Growth::Repeated)
+        } else {
+            (is_multiple(rewrites + 1) || !input.has_number(old)).then_some(Growth::Unexplained)
+        }
+    });
+    all.collect::<Option<Vec<_>>>()?.into_iter().max()
+}
+
+/// True if adding at most `times` shares, which may recur, to one of the `starts` gives the goal. So it is if the sums are too many
+/// to rule out any.
+pub(crate) fn is_reachable(
+    starts: BTreeSet<i64>,
+    shares: &BTreeSet<i64>,
+    times: usize,
+    goal: i64,
+) -> bool {
+    let (mut newest, mut seen) = (Vec::from_iter(starts.iter().copied()), starts);
+    for _ in 0..times {
+        let next =
+            newest.iter().flat_map(|sum| shares.iter().map(|share| sum.saturating_add(*share)));
+        newest = next.filter(|sum| seen.insert(*sum)).take(MAX_SUMS).collect();
+        if seen.contains(&goal) || seen.len() > MAX_SUMS {
+            return true;
+        }
+        newest.retain(|sum| shares.iter().any(|share| share.cmp(&0) == goal.cmp(sum)));
+    }
+    false
 }
 
 /// True if the contract gives a field of an output different values.

@@ -5,28 +5,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{Deviation, EventId, Field, RecordId};
+use retrial_history::{Change, Deviation, EventId, Field, RecordId};
 use retrial_plan::Irregularity::{Malformed, Tombstone};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
+    declared::is_empty_batch,
     ids::Work,
-    items::{Fields, MASKED},
+    items::{Fields, Item, MASKED},
     judge::Judge,
-    ledger::{DELETED, Write},
-    repeats::sums,
+    ledger::{DELETED, FinalLogs, Write},
+    repeats::{Growth, is_reachable, repeated, sums},
     serial::Class,
     template::{contrast, differences, increment, number, quoted, words},
     terms::{Destination, Entry},
+    unexpected::{Leftover, Remains, is_waived, surplus},
 };
-
-/// What only Kafka's final logs can tell.
-pub trait FinalLogs {
-    /// Returns the number of committed copies of a record.
-    fn copies(&self, record: &RecordId) -> usize;
-    /// True if the group had to process this record of a simulated producer.
-    fn is_required(&self, group: &str, producer: &str, number: u64) -> bool;
-}
 
 /// The topic of each record that has been sent.
 pub(crate) type Sent = HashMap<RecordId, std::sync::Arc<str>>;
@@ -38,13 +32,13 @@ pub(crate) struct Finding {
     pub what: String,
     /// The write that shows it, if one does.
     pub write: Option<EventId>,
-    /// The fields that an entry has in addition, if it is otherwise right.
-    pub added: Vec<String>,
+    /// If there are any, it is a question: whether these fields may differ.
+    pub mask: Vec<String>,
 }
 
 impl Finding {
     fn new(deviation: Option<Deviation>, what: impl Into<String>, write: Option<EventId>) -> Self {
-        Finding { deviation, what: what.into(), write, added: Vec::new() }
+        Finding { deviation, what: what.into(), write, mask: Vec::new() }
     }
 }
 
@@ -77,7 +71,7 @@ impl Totals<'_> {
         }
         match &destination.entries {
             Some(entries) => self.compare_entries(entries),
-            None => self.count(),
+            None => self.leftovers().into_iter().chain(self.count()).collect(),
         }
     }
 
@@ -104,69 +98,86 @@ impl Totals<'_> {
             && !self.sent.contains_key(&RecordId { producer: producer.clone(), number: *number, attempt: 1 }))
     }
 
-    fn copies(&self, write: &Write) -> usize {
-        write.output.record.as_ref().map_or(1, |record| self.logs.copies(record))
-    }
-
-    /// Returns the effects that exist, each with its input.
-    fn effects(&self) -> BTreeSet<(Work, usize)> {
-        let writes = self.judge.ledger.writes.iter().filter(|write| self.copies(write) > 0);
-        writes.flat_map(|write| &write.credits).map(|credit| (credit.work, credit.effect)).collect()
+    fn remains(&self) -> Remains<'_> {
+        Remains { judge: self.judge, of: self.name, logs: self.logs }
     }
 
     /// Returns the inputs whose share of a total may be missing: they were diverted, or were never owed.
     fn excused(&self) -> BTreeSet<&Class> {
-        let (effects, Judge { terms, ledger, plan, .. }) = (self.effects(), self.judge);
+        let (effects, Judge { terms, ledger, .. }) = (self.remains().effects(), self.judge);
         let excused = terms.reached.keys().filter(|class| {
-            let (Class::Generated(source, number), work) = (class, self.judge.work(class)) else {
+            let (Class::Generated(..), work) = (class, self.judge.work(class)) else {
                 return false;
-            };
-            let is_owed = match plan.callers.contains_key(&**source) {
-                true => work.is_some_and(|work| ledger.inputs[work].is_accepted),
-                false => self.logs.is_required(self.name, source, *number),
             };
             let is_diverted = work.is_some_and(|work| {
                 effects.contains(&(work, terms.alternative())) || ledger.is_waived(work)
             });
-            !self.is_unsent(class) && (is_diverted || !is_owed)
+            !self.is_unsent(class) && (is_diverted || !self.remains().is_owed(class))
         });
         excused.collect()
     }
 
+    /// Reports a write that no record owes, unless the contract waives it.
+    fn surplus(&self, write: &Write, how: Deviation) -> Option<Finding> {
+        let content = &write.output.content;
+        let what = match (how, &write.output.change) {
+            (Deviation::Excess, _) => format!("`{content}` is there beside all that is owed"),
+            _ if is_waived(self.judge, &self.destination.name) => return None,
+            (_, Change::Delete(_)) => format!("the removal of `{content}` is unexpected"),
+            _ => format!("`{content}` is unexpected"),
+        };
+        Some(Finding::new(Some(how), what, Some(write.event)))
+    }
+
+    /// Reports the outputs that have the id of a record, and are there beside all that it owes.
+    fn leftovers(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if self.destination.asked.is_some() || self.destination.is_printed {
+            return findings;
+        }
+        for (write, leftover) in self.remains().leftovers(self.destination) {
+            let surplus = |how| self.surplus(write, how);
+            match leftover {
+                Leftover::Covered | Leftover::Unspecified => {}
+                Leftover::Repetition => findings.extend(surplus(Deviation::Excess)),
+                Leftover::Unexpected => findings.extend(surplus(Deviation::Unexpected)),
+                Leftover::Restated(mask) => {
+                    findings.extend(surplus(Deviation::Excess));
+                    findings
+                        .extend(surplus(Deviation::Unexpected).map(|own| Finding { mask, ..own }));
+                }
+            }
+        }
+        findings
+    }
+
+    /// True if the contract cannot say what a write must contain, so that only the number of such writes can be wrong.
+    fn has_free_content(&self, write: &Write) -> bool {
+        let (Destination { asked, is_printed, .. }, content) =
+            (self.destination, &write.output.content);
+        asked.is_some()
+            || *is_printed
+            || write.follows_bad_record
+            || (is_empty_batch(content) && !content.fields.is_empty())
+    }
+
     fn count(&self) -> Vec<Finding> {
         let Totals { judge, destination, .. } = *self;
-        let (effects, excused) = (self.effects(), self.excused());
+        let (remains, excused) = (self.remains(), self.excused());
         let (mut findings, mut found) = (Vec::new(), BTreeMap::<_, Vec<EventId>>::new());
-        for write in judge
-            .ledger
-            .writes_to(&destination.name)
-            .filter(|write| write.next.is_none() && self.copies(write) > 0)
-        {
-            for item in &write.unmatched {
-                // Its record has all that it owes here, so this is a repetition with other content.
-                let is_repetition = item.named.iter().any(|(work, _)| {
-                    let class = judge.class(*work);
-                    judge.terms.reached.contains_key(&class)
-                        && !judge.ledger.is_waived(*work)
-                        && destination
-                            .effects(&class)
-                            .all(|effect| effects.contains(&(*work, effect)))
-                });
-                if item.named.is_empty() {
-                    let is_unrelated =
-                        destination.has_background || item.fields.contains_key(DELETED);
-                    if destination.unnamed.contains_key(&item.fields) || !is_unrelated {
-                        found
-                            .entry(&item.fields)
-                            .or_default()
-                            .extend(vec![write.event; self.copies(write)]);
-                    }
-                } else if is_repetition && destination.asked.is_none() && !destination.is_printed {
-                    let what = format!(
-                        "`{}` is there beside all that its record owes",
-                        write.output.content
-                    );
-                    findings.push(Finding::new(Some(Deviation::Excess), what, Some(write.event)));
+        let is_total = |item: &Item| {
+            repeated(&judge.ledger.inputs, |work| judge.class(work), destination, item).is_some()
+        };
+        for write in remains.writes().filter(|write| write.output.destination == destination.name) {
+            for item in write.unmatched.iter().filter(|item| item.named.is_empty()) {
+                let is_known = destination.unnamed.contains_key(&item.fields);
+                if !is_known && (destination.has_background || item.fields.contains_key(DELETED)) {
+                    continue;
+                } else if is_known || self.has_free_content(write) || is_total(item) {
+                    let copies = vec![write.event; write.copies(self.logs)];
+                    found.entry(&item.fields).or_default().extend(copies);
+                } else {
+                    findings.extend(self.surplus(write, Deviation::Unexpected));
                 }
             }
         }
@@ -208,7 +219,7 @@ impl Totals<'_> {
     fn compare_entries(&self, entries: &[Entry]) -> Vec<Finding> {
         let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
         let actual = ledger.entries(&destination.name).into_iter().map(|writes| -> Versions<'_> {
-            let counted = writes.into_iter().filter(|write| self.copies(write) > 0);
+            let counted = writes.into_iter().filter(|write| write.copies(self.logs) > 0);
             counted.map(|write| (write, write.unmatched.first().map(|item| &item.fields))).collect()
         });
         let mut actual: Vec<_> = actual.filter(|versions| !versions.is_empty()).collect();
@@ -266,11 +277,18 @@ impl Totals<'_> {
                 (None, Some(goal)) => (format!("`{}` is missing", quoted(goal)), Vec::new()),
             };
             let write = found.last().map(|(write, _)| write.event);
-            let deviations = self.deviations(entry, &found).into_iter();
-            findings.extend(deviations.map(|how| Finding {
-                added: Vec::clone(&added),
-                ..Finding::new(Some(how), &*what, write)
-            }));
+            let finding = |how, mask| Finding { mask, ..Finding::new(Some(how), &*what, write) };
+            let Some(beyond) = self.beyond(entry, &found) else {
+                let deviations = self.deviations(entry, &found).into_iter();
+                findings.extend(deviations.map(|how| finding(how, Vec::clone(&added))));
+                continue;
+            };
+            let growths = beyond.iter().map(|name| self.growth(entry, &found, name, &excused));
+            let growths: Option<Vec<_>> = growths.collect();
+            findings.push(finding(surplus(growths.is_some()), Vec::new()));
+            if growths.is_some_and(|all| all.contains(&Growth::Unexplained)) {
+                findings.push(finding(Deviation::Unexpected, beyond));
+            }
         }
         for (write, item) in actual
             .iter()
@@ -278,12 +296,15 @@ impl Totals<'_> {
         {
             if !item.is_expected && destination.has_background {
                 continue;
-            } else if spare > 0 {
-                spare -= 1;
-                continue;
             }
-            let what = format!("`{}` is an entry too many", quoted(&item.fields));
-            findings.push(Finding::new(Some(Deviation::Excess), what, Some(write.event)));
+            let is_known = self.has_free_content(write)
+                || !write.credits.is_empty()
+                || entries.iter().flatten().any(|(_, value)| value.as_ref() == Some(&item.fields));
+            if is_known && spare > 0 {
+                spare -= 1;
+            } else {
+                findings.extend(self.surplus(write, surplus(is_known)));
+            }
         }
         if destination.is_local && stores.len() > 1 && !findings.is_empty() {
             let what = "each member has a part of it on its own disk, so it cannot be compared. Set `members = 1`";
@@ -306,7 +327,9 @@ impl Totals<'_> {
             .iter()
             .map(|(_, value)| value.as_ref())
             .chain(owed.is_none().then_some(None));
-        let Some((actual, goal)) = actual.zip(goal(entry)) else {
+        let Some((actual, goal)) =
+            actual.zip(goal(entry)).filter(|_| entry.len() + self.spare() > 1)
+        else {
             return latest.any(|value| value == actual);
         };
         let before = |at: usize| at.checked_sub(1).and_then(|at| entry[at].1.as_ref());
@@ -337,12 +360,7 @@ impl Totals<'_> {
                 let (has, needs) = (elements(Some(actual)), elements(Some(goal)));
                 return has != needs && has.is_subset(&needs) && (&needs - &has).is_subset(&added);
             };
-            let step = |at: usize| {
-                let of = |fields: Option<&Fields>| {
-                    fields.and_then(|fields| number(fields, name)).unwrap_or(0.0)
-                };
-                increment(of(before(at)), of(entry[at].1.as_ref()))
-            };
+            let step = |at: usize| share(entry, at, name);
             let steps =
                 shares().map(|at| -step(at)).chain(vec![step(entry.len() - 1); self.spare()]);
             !self.is_copied(entry, name) && sums(steps).contains(&increment(goal, value))
@@ -384,16 +402,52 @@ impl Totals<'_> {
         )
     }
 
-    /// Says how the final value of an entry is wrong.
+    /// Returns the fields in which an entry differs, if all of them have gone further than in the serial run.
+    fn beyond(&self, entry: &[Version], found: &Versions<'_>) -> Option<Vec<String>> {
+        let names = differences(last(found)?, goal(entry)?).into_iter();
+        names.map(|name| self.is_beyond(entry, found, name)?.then(|| name.clone())).collect()
+    }
+
+    /// Explains one of those; `None` if no repeated work leads there. Each redelivery and each write may have added a share again.
+    fn growth(
+        &self,
+        entry: &[Version],
+        found: &Versions<'_>,
+        name: &str,
+        excused: &BTreeSet<&Class>,
+    ) -> Option<Growth> {
+        let Totals { judge: judge @ Judge { ledger, .. }, destination, .. } = *self;
+        let (actual, expected) = (last(found)?, goal(entry)?);
+        if self.has_free_content(found.last()?.0) {
+            return Some(Growth::Repeated);
+        }
+        let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
+            let (has, needs) = (words(actual.get(name)?), words(expected.get(name)?));
+            return has.iter().all(|word| needs.contains(word)).then_some(Growth::Repeated);
+        };
+        let works =
+            BTreeSet::from_iter(entry.iter().filter_map(|(by, _)| judge.work(by.as_ref()?)));
+        let redeliveries = ledger.inputs.iter().map(|input| input.receipts.len().saturating_sub(1));
+        let (times, excess) = (found.len() + redeliveries.sum::<usize>(), increment(goal, value));
+        let shares = BTreeSet::from_iter((0..entry.len()).map(|at| share(entry, at, name)));
+        let largest = shares.iter().map(|share| share.unsigned_abs()).max()?;
+        if excess.unsigned_abs() > largest.saturating_mul(times as u64)
+            || (works.len() > 1 && self.is_copied(entry, name))
+        {
+            return None;
+        }
+        let is_excused = |at: &usize| entry[*at].0.as_ref().is_some_and(|by| excused.contains(by));
+        let starts = sums((0..entry.len()).filter(is_excused).map(|at| -share(entry, at, name)));
+        // An update for several records does not show the share of each.
+        let is_repeated = destination.is_merged
+            || destination.needs_whole_input()
+            || is_reachable(starts, &shares, times, excess);
+        Some(if is_repeated { Growth::Repeated } else { Growth::Unexplained })
+    }
+
+    /// Says how any other final value of an entry is wrong.
     fn deviations(&self, entry: &[Version], found: &Versions<'_>) -> Vec<Deviation> {
         let Some((write, value)) = found.last() else { return vec![Deviation::Shortfall] };
-        if let Some((actual, goal)) = value.zip(goal(entry))
-            && differences(actual, goal)
-                .iter()
-                .all(|name| self.is_beyond(entry, found, name) == Some(true))
-        {
-            return vec![Deviation::Excess];
-        }
         let right = found.iter().rfind(|(_, value)| *value == goal(entry));
         let older = entry
             .iter()
@@ -432,6 +486,12 @@ type Version = (Option<Class>, Option<Fields>);
 /// Returns the final value of an entry in the serial run; `None` if it was removed.
 fn goal(entry: &[Version]) -> Option<&Fields> {
     entry.last()?.1.as_ref()
+}
+
+/// Returns what one write of the serial run has added to a number.
+fn share(entry: &[Version], at: usize, name: &str) -> i64 {
+    let value = |at: usize| number(entry[at].1.as_ref()?, name);
+    increment(at.checked_sub(1).and_then(value).unwrap_or(0.0), value(at).unwrap_or(0.0))
 }
 
 fn last<'v>(versions: &Versions<'v>) -> Option<&'v Fields> {

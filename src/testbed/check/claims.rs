@@ -280,7 +280,8 @@ impl<'t> Judge<'t> {
     /// Missing work is lost if its group has moved past it. Otherwise it still waits.
     fn waits(&self, of: &str, missing: &Violation) -> bool {
         let model = || self.model.get_or_init(|| Model::of(&self.trial.history));
-        !self.found(Symptom::Stall, of).is_empty()
+        !is_unexpected(missing)
+            && !self.found(Symptom::Stall, of).is_empty()
             && !missing.records.iter().any(|it| model().has_passed(of, &it.partition, it.offset))
     }
 
@@ -409,7 +410,8 @@ impl<'t> Judge<'t> {
                 Hang => is_last && !self.is_stalled(of),
                 Uncommitted => is_last && loss.is_some_and(|it| it.met) && !self.is_stalled(of),
                 Loss | WrongValue => is_own(it) && !self.waits(of, it),
-                Duplicate | RepeatedInput | Reorder | Unmet => is_own(it),
+                Duplicate | RepeatedInput => is_own(it) && !is_unexpected(it),
+                Reorder | Unmet => is_own(it),
             });
             match (&self.trial.end, claim.judgement(self.trial, result, found)) {
                 _ if !self.applies(claim, is_last, tolerated) => Judgement::Skipped,
@@ -460,6 +462,11 @@ impl<'t> Judge<'t> {
         });
         judged.collect()
     }
+}
+
+/// An unexpected output violates both bounds. It is reported once, under the claim on losses, which is always required.
+fn is_unexpected(violation: &Violation) -> bool {
+    &*violation.anomaly == "unexpected"
 }
 
 fn violations(result: &ExpectationResult) -> Vec<&Violation> {

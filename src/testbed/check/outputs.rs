@@ -2,7 +2,7 @@
 
 use retrial_attribution::hint;
 use retrial_checker::Trial;
-use retrial_history::{Change, Medium, Output, ProgramEvent, Standing};
+use retrial_history::{Change, Medium, ProgramEvent, Standing};
 use retrial_plan::{Plan, Untested, is_changelog, longest_match, matches_masked, matches_pattern};
 use retrial_trial::Observations;
 use retrial_types::SortedMap;
@@ -103,11 +103,6 @@ pub(crate) fn is_surprising(trial: &Trial) -> bool {
         Some(ProgramEvent::Deviated { .. } | ProgramEvent::Asked(_)) => true,
         _ => false,
     })
-}
-
-/// True unless an output looks like a lookup, a log or telemetry. This guides the search, and decides no verdict.
-pub(crate) fn looks_like_work(output: &Output) -> bool {
-    output.medium == Medium::Expiring || (output.medium != Medium::View && hint(output).is_none())
 }
 
 /// Returns the names of the peers that never responded, and that a contract waives or asks about.

@@ -2,13 +2,14 @@
 
 use std::fmt;
 
+use retrial_attribution::looks_like_work;
 use retrial_checker::Trial;
 use retrial_history::{Change, EventId, NodeName, Output, Standing};
 use retrial_plan::{EARLY_OR_LAST, EventName::*, Plan};
 use retrial_trial::{ActKind, Acts};
 use retrial_types::{SortedMap, SortedSet};
 
-use crate::{claims::is_under_test, outputs::looks_like_work, space::Aim};
+use crate::{claims::is_under_test, space::Aim};
 
 /// One kind of action.
 #[derive(Clone, PartialEq, Debug)]

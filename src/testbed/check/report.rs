@@ -236,9 +236,7 @@ impl Outcome {
                 claim.of == of && claim.symptom_of(anomaly) == Symptom::WrongValue
             }) && outputs.any(|output| output == name)
         });
-        notes.extend(
-            has_wrong_value.then(|| "a wrong value took the place of the right one".to_owned()),
-        );
+        notes.extend(has_wrong_value.then(|| "it has a wrong value".to_owned()));
         let is_open =
             verdict == Delivery::AtLeastOnce && status(Symptom::Duplicate) == Status::Holds;
         notes.extend(is_open.then(|| NO_KILL.to_owned()));

@@ -52,6 +52,10 @@ impl<'a> Seen<'_, 'a> {
             SkippedByProgram if case.contract(of).is_some() => {
                 Some("Find the branch that drops such a record, or the buffer that keeps it.")
             }
+            OutputDiffers if self.is("unexpected") => Some(
+                "Find the path that writes this only after a fault. If it is intended, `mask` the \
+                 field that differs, or `waive` \"further writes to OUTPUT\" in the contract.",
+            ),
             OutputDiffers if self.is_stateful() && self.attempts() == 0 => Some(
                 "This value depends on earlier records. Keep that state where it survives a restart and a rebalance.",
             ).filter(|_| self.has_taken_over()),

@@ -31,6 +31,7 @@ pub(crate) fn check<'a>(
             (Deviation::Excess, false) => delivery::at_most_once(model, of, measure, output),
             (Deviation::Stale, true) => requests::in_key_order(model, of, output),
             (Deviation::Stale, false) => work_order::effects_in_key_order(model, of, output),
+            (Deviation::Unexpected, _) => Check::default(),
         };
         with_totals(model, check, of, output, how)
     };

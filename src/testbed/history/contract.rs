@@ -203,7 +203,7 @@ impl fmt::Display for Question {
     }
 }
 
-/// How a number of outputs or a final value differs from the serial run.
+/// How an output, a number of outputs or a final value differs from the serial run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Deviation {
@@ -213,17 +213,19 @@ pub enum Deviation {
     Excess,
     /// It had the right value, and an older one has overwritten that.
     Stale,
+    /// It is not owed, no equal repetition, and not permitted.
+    Unexpected,
 }
 
 impl Deviation {
-    /// Returns those that violate a guarantee.
+    /// Returns those that violate a guarantee. An unexpected output may undo work as well as repeat it.
     pub fn violating(guarantee: Guarantee) -> &'static [Deviation] {
-        use Guarantee::*;
+        use {Deviation::*, Guarantee::*};
         match guarantee {
-            ProcessedAtLeastOnce | EffectAtLeastOnce => &[Deviation::Shortfall],
-            ProcessedAtMostOnce | EffectAtMostOnce => &[Deviation::Excess],
-            ProcessedExactlyOnce | EffectExactlyOnce => &[Deviation::Shortfall, Deviation::Excess],
-            EffectsInKeyOrder => &[Deviation::Stale],
+            ProcessedAtLeastOnce | EffectAtLeastOnce => &[Shortfall, Unexpected],
+            ProcessedAtMostOnce | EffectAtMostOnce => &[Excess, Unexpected],
+            ProcessedExactlyOnce | EffectExactlyOnce => &[Shortfall, Excess, Unexpected],
+            EffectsInKeyOrder => &[Stale],
             _ => &[],
         }
     }

@@ -267,6 +267,8 @@ pub enum Untested<'n> {
     Alternatives(&'n str),
     /// The records of this output that a later one with their key has replaced.
     Intermediate(&'n str),
+    /// What a program writes to this output beside all that is owed.
+    Unexpected(&'n str),
 }
 
 impl Untested<'_> {
@@ -290,6 +292,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Writers(output) => write!(f, "order of writers at {output}"),
             Untested::Alternatives(topic) => write!(f, "alternatives in {topic}"),
             Untested::Intermediate(output) => write!(f, "intermediate records in {output}"),
+            Untested::Unexpected(output) => write!(f, "further writes to {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
             Untested::Rejection(output) => write!(f, "rejection by {output}"),
         }

@@ -80,6 +80,7 @@ impl Subject {
     }
 
     fn on_rejection(&mut self, event: &Event, output: &Output, error: &Arc<str>) {
+        self.ledger.has_bad_record |= self.is_permanent(error);
         for (work, effects) in self.judge().rejected(output) {
             self.emit_about(
                 self.in_hand(work, &output.by),

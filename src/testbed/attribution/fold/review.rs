@@ -7,11 +7,12 @@ use retrial_history::{Change, Deviation, ProgramEvent, Question, Uncertainty};
 use super::subject::{Role, Subject};
 use crate::{
     declared::{Declared, is_removal},
-    ledger::Origin,
+    ledger::{FinalLogs, Origin},
     propose,
     questions::{Questions, waiver_question},
     terms::Destination,
-    totals::{FinalLogs, Finding, Sent, Totals},
+    totals::{Finding, Sent, Totals},
+    unexpected::Remains,
 };
 
 impl Subject {
@@ -50,10 +51,14 @@ impl Subject {
     /// Reports the totals that differ, and the questions.
     pub(super) fn conclude(&mut self, logs: &dyn FinalLogs, sent: &Sent) {
         let judge = &self.judge();
-        let mut questions = Questions::new(judge, &self.name, logs).all();
+        let remains = Remains { judge, of: &self.name, logs };
+        let mut doubtful = remains.doubtful(|topic| self.reads.contains(topic));
+        // Every program logs its errors, and looks things up again after one.
+        doubtful.retain(|write| propose::looks_like_work(&write.output));
+        let mut questions = Questions::new(judge, &self.name, logs).all(&doubtful);
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
         let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
-        for (destination, Finding { deviation, what, write, added }) in
+        for (destination, Finding { deviation, what, write, mask }) in
             findings.into_iter().flatten()
         {
             let output = destination.name.clone();
@@ -73,12 +78,12 @@ impl Subject {
                     questions
                         .push((None, waiver_question(&self.name, destination, reason, how, &what)));
                 }
-                (Some(how), None) if added.is_empty() => {
+                (Some(how), None) if mask.is_empty() => {
                     events.push((write, ProgramEvent::Deviated { output, how, what: what.into() }));
                 }
                 (about, None) => {
                     let of = self.name.clone();
-                    let answer = propose::mask_line(&destination.name, &destination.mask, &added);
+                    let answer = propose::mask_line(&destination.name, &destination.mask, &mask);
                     let what = format!("{what} at {output}");
                     questions
                         .push((write, Question { of, about, outputs: vec![output], what, answer }));

@@ -15,7 +15,10 @@ use rustc_hash::FxHashMap as HashMap;
 
 use super::subject::{Derived, Role, Subject};
 use crate::{
-    declared::Declared, ledger::Origin, propose::PlantedIds, terms::Terms, totals::FinalLogs,
+    declared::Declared,
+    ledger::{FinalLogs, Origin},
+    propose::PlantedIds,
+    terms::Terms,
 };
 
 /// The attribution of one trial.
@@ -85,6 +88,10 @@ impl Attribution {
                 };
                 for subject in &mut self.subjects {
                     subject.on_input(event, input, provenance.as_ref());
+                    if let Source::Record(delivery) = &input.source {
+                        let ledger = &mut subject.ledger;
+                        ledger.has_bad_record |= ledger.waived.contains_key(&Origin::of(delivery));
+                    }
                 }
             }
             EventKind::Program(ProgramEvent::Sent { record, topic, .. }) => {
@@ -120,7 +127,8 @@ impl Attribution {
                 }
             }
             EventKind::Trial(TrialEvent::Milestone { name: EventName::Quiescent }) => {
-                self.has_faults = false
+                self.has_faults = false;
+                self.subjects.iter_mut().for_each(|subject| subject.ledger.has_bad_record = false);
             }
             EventKind::Machine(MachineEvent::Started { .. }) => {
                 self.subjects.iter_mut().for_each(|it| it.ledger.on_restart(&event.node));
@@ -139,7 +147,7 @@ impl Attribution {
         let findings =
             self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
         findings
-            .filter(|(_, finding)| finding.added.is_empty())
+            .filter(|(_, finding)| finding.mask.is_empty())
             .filter_map(|(_, finding)| finding.deviation)
             .collect()
     }

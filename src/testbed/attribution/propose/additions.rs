@@ -22,18 +22,16 @@ pub(crate) struct Additions;
 
 impl Proposer for Additions {
     /// Only headers and counters of attempts are proposed.
-    fn mask(
-        &self,
-        destination: &Destination,
-        differing: &[&String],
-    ) -> Option<(Vec<String>, String)> {
-        let fields: Vec<_> = differing.iter().map(|name| (*name).clone()).collect();
-        let may_vary = !fields.is_empty()
+    fn may_vary(&self, fields: &[String]) -> bool {
+        !fields.is_empty()
             && fields.iter().all(|name| {
                 name.starts_with(Field::HEADERS)
                     || ATTEMPTS.iter().any(|mark| last_name(name).contains(mark))
-            });
-        may_vary.then(|| (fields.clone(), mask_line(&destination.name, &destination.mask, &fields)))
+            })
+    }
+
+    fn mask_line(&self, destination: &Destination, fields: &[String]) -> String {
+        mask_line(&destination.name, &destination.mask, fields)
     }
 
     fn alternatives(
@@ -94,6 +92,16 @@ fn alternatives(judge: &Judge<'_>, output: &Output, item: &Item, work: Work) -> 
             .into_iter()
             .collect();
     }
+    // A call takes the place of nothing if all is done. A send may yet fail, and a total shows no single record.
+    let is_done = |destination: &Destination| {
+        destination.effects(&class).all(|effect| judge.ledger.inputs[work].count(effect) > 0)
+    };
+    if output.medium == Medium::Request
+        && terms.declared.is_empty()
+        && terms.required().all(|own| is_done(own) && !own.is_topic && !own.has_totals())
+    {
+        return Vec::new();
+    }
     // An alert has an id too, so that alone is not enough.
     let copied = |destination: &Destination| {
         let owed = destination.owed.get(&class).into_iter().flatten();
@@ -109,9 +117,7 @@ fn alternatives(judge: &Judge<'_>, output: &Output, item: &Item, work: Work) -> 
     });
     let mut providers: Vec<_> = providers.collect();
     // The output that is missing comes first.
-    providers.sort_by_key(|destination| {
-        destination.effects(&class).all(|effect| judge.ledger.inputs[work].count(effect) > 0)
-    });
+    providers.sort_by_key(|destination| is_done(destination));
     let providers = providers.into_iter().map(|destination| {
         new(Some(destination.name.to_string()), Template::new(), "a second provider")
     });

@@ -1,4 +1,5 @@
-//! What the names of outputs suggest. A hint decides only whether a difference is reported as a finding or as a question.
+//! What the names of outputs suggest. A hint decides whether a missing output is a finding or a question, and whether a further
+//! one is asked about.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -46,6 +47,11 @@ pub fn hint(output: &Output) -> Option<&'static str> {
         Medium::File => of_file(path),
         Medium::Topic | Medium::Store | Medium::View => None,
     }
+}
+
+/// True unless an output looks like a lookup, a log, a temporary file or telemetry.
+pub fn looks_like_work(output: &Output) -> bool {
+    output.medium == Medium::Expiring || (output.medium != Medium::View && hint(output).is_none())
 }
 
 /// True for a destination that is named like the changelog of a state store.

@@ -35,7 +35,10 @@ pub(crate) use self::{
     additions::{Additions, mask_line},
     ids::ids_line,
 };
-pub use self::{hints::hint, ids::PlantedIds};
+pub use self::{
+    hints::{hint, looks_like_work},
+    ids::PlantedIds,
+};
 use crate::{
     declared::Declared,
     serial::SerialRun,

@@ -1,6 +1,7 @@
 //! Programs are functions from a record's number to its writes. A write is text: `POST id=order-3 sku=lamp` appends,
 //! `table/7 total=3` sets the entry 7, and `table/7` deletes it.
 
+mod accounting;
 mod properties;
 mod state;
 
@@ -282,7 +283,7 @@ fn a_record_owes_what_it_caused() {
 fn other_content_pays_for_nothing_unless_it_is_masked() {
     let failed = "3; POST value.id=order-3 value.state=failed value.at=1";
     assert_eq!(judge(CHARGE, &[0, 1, 2], failed), "lost 3");
-    assert_eq!(judge(CHARGE, &[0, 1, 2, 3], failed), "Excess");
+    assert_eq!(judge(CHARGE, &[0, 1, 2, 3], failed), "Unexpected");
     assert_eq!(
         judge(
             CHARGE,
@@ -413,7 +414,7 @@ fn a_general_contract_judges_a_record_that_the_serial_run_does_not_have() {
         judge(keyed, &[0, 1, 2, 3], changed),
         r#"mask."POST" = ["headers.idempotency-key"]"#
     );
-    assert_eq!(judge(keyed, &[0, 1, 2, 3, 9], "POST id=null"), "Excess");
+    assert_eq!(judge(keyed, &[0, 1, 2, 3, 9], "POST id=null"), "Unexpected");
     assert!(!is_general(|i, _| format!("POST id=order-{i} !idempotency-key={}", i * 1_234)));
     assert!(!is_general(|i, _| format!("POST id=order-{i} price={}", i * 1_234)));
     assert!(!is_general(|i, _| format!("POST id=order-{i}; POST text=hello")));
@@ -447,7 +448,7 @@ fn a_row_counts_as_it_is_at_the_end() {
         judge(row, &[0, 1, 2, 3], "table/3 id=order-3 state=new seen=1; table/2"),
         "lost 2, lost 3"
     );
-    assert_eq!(judge(row, &[0, 1, 2, 3], "table/3 id=order-3 state=paid seen=2"), "twice 3");
+    assert_eq!(judge(row, &[0, 1, 2, 3], "3; table/3 id=order-3 state=paid seen=2"), "twice 3");
 }
 
 #[test]
@@ -544,17 +545,18 @@ fn a_record_that_is_not_owed_excuses_only_its_own_excess() {
 fn an_alternative_counts_only_with_its_content_and_in_the_round_of_a_fault() {
     let failed = "permit.POST = { content.'value.state' = 'failed', reason = 'a saga' }";
     let spare = "permit.spare = { instead-of = 'POST', reason = 'a second provider' }";
+    let unexpected = |at| format!(r#"waive."further writes to {at}" = "they do no harm", lost 3"#);
     for (lines, rest, expected) in [
         (PERMITS_DLQ, "fault; dlq why=timeout id=order-3 n=3 sku=lamp", ""),
         (PERMITS_DLQ, "dlq id=order-3 n=3 sku=lamp", "lost 3"),
         (PERMITS_DLQ, "fault; calm; dlq id=order-3 n=3 sku=lamp", "lost 3"),
-        (PERMITS_DLQ, "fault; dlq id=order-3 n=3", "lost 3"),
+        (PERMITS_DLQ, "fault; dlq id=order-3 n=3", &unexpected("dlq")),
         (PERMITS_DLQ, "fault; dlq id=order-2 n=2 sku=lamp", "lost 3"),
         (PERMITS_DLQ, "fault; dlq/1 id=order-3 n=3 sku=lamp; dlq/1", "lost 3"),
         (spare, "fault; spare order=order-3", ""),
         (failed, "fault; POST value.id=order-3 value.state=failed", ""),
         (failed, "fault; POST value.id=order-3 value.state=free", "lost 3"),
-        ("", "fault; alerts why=timeout id=order-3", "lost 3"),
+        ("", "fault; alerts why=timeout id=order-3", &unexpected("alerts")),
         ("", "fault; log id=order-3 n=3 sku=lamp", "lost 3"),
     ] {
         assert_eq!(

@@ -63,10 +63,10 @@ impl Written {
     }
 }
 
-/// Returns the records that are lost, and whether anything is there too often.
-fn reference(kinds: &[Kind], history: &[Written], excused: &[u64]) -> (Vec<u64>, bool) {
+/// Returns the records that are lost, whether anything is there twice, and whether other content is beside it.
+fn reference(kinds: &[Kind], history: &[Written], excused: &[u64]) -> (Vec<u64>, bool, bool) {
     let masked = |written: &Written| Written { at: String::new(), ..written.clone() };
-    let (mut lost, mut has_excess) = (Vec::new(), false);
+    let (mut lost, mut has_excess, mut has_other) = (Vec::new(), false, false);
     for record in 0..RECORDS {
         for kind in (0..kinds.len()).filter(|kind| !kinds[*kind].is_waived) {
             let owed = masked(&Written::new(kind, record, 0));
@@ -75,12 +75,14 @@ fn reference(kinds: &[Kind], history: &[Written], excused: &[u64]) -> (Vec<u64>,
                 .map(masked)
                 .filter(|it| (it.kind, &it.id) == (kind, &owed.id))
                 .collect();
-            has_excess |= own.contains(&owed) && own.len() > 1;
+            let equal = own.iter().filter(|written| **written == owed).count();
+            has_excess |= equal > 1;
+            has_other |= equal > 0 && own.len() > equal;
             lost.extend((!own.contains(&owed) && !excused.contains(&record)).then_some(record));
         }
     }
     lost.dedup();
-    (lost, has_excess)
+    (lost, has_excess, has_other)
 }
 
 fn damage() -> impl Strategy<Value = Damage> {
@@ -152,14 +154,15 @@ proptest! {
         let steps = format!("0;1;2;3;{};{writes}{letters}", if has_fault { "fault" } else { "" });
         let verdict = judge_with(&lines, program, &[], &steps);
 
-        let (lost, has_excess) = reference(kinds, &history, if has_fault && is_permitted { &whole } else { &[] });
-        // An output with the id of no record is one too many.
+        let (lost, has_excess, has_other) = reference(kinds, &history, if has_fault && is_permitted { &whole } else { &[] });
+        // An output with the id of no record is unexpected.
         let has_stray = history.iter().any(|it| it.id == "wrong" && !kinds[it.kind].is_waived);
-        prop_assert_eq!(verdict.contains("twice") || verdict.contains("Excess"), has_excess || has_stray, "{}", &verdict);
+        prop_assert_eq!(verdict.contains("twice") || verdict.contains("Excess"), has_excess, "{}", &verdict);
+        prop_assert_eq!(verdict.contains("Unexpected"), has_other || has_stray, "{}", &verdict);
         let reported: Vec<_> = (0..RECORDS).filter(|record| verdict.contains(&format!("lost {record}"))).collect();
         if verdict.contains("permit.") {
             // A proposed alternative turns a loss into a question, and never into a pass.
-            prop_assert!(!is_permitted && !lost.is_empty() && reported.iter().all(|it| lost.contains(it)), "{}", verdict);
+            prop_assert!(!is_permitted && !whole.is_empty() && reported.iter().all(|it| lost.contains(it)), "{}", verdict);
         } else {
             prop_assert_eq!(reported, lost, "{}", verdict);
         }

@@ -10,6 +10,7 @@
 
 use std::{cmp::Reverse, sync::Arc, time::Duration};
 
+use retrial_attribution::looks_like_work;
 use retrial_checker::Trial;
 use retrial_history::{Change, Medium, Output, PROGRAM_FAILED, ProgramEvent};
 use retrial_plan::{ContractPlan, Span};
@@ -18,7 +19,6 @@ use retrial_types::{SortedMap, SortedSet};
 use super::samples::Sample;
 use super::streams::Stream;
 use super::variants::{Chain, StoryKind, Variant};
-use crate::outputs::looks_like_work;
 
 /// The seconds between two probes.
 const GAP: u64 = 3;

@@ -23,6 +23,7 @@ pub(super) fn deviated(case: &Case<'_>, group: &str, all: &[Deviated<'_>]) -> Ve
             Deviation::Shortfall => ("unseen", Cause::TotalDiffers),
             Deviation::Excess => ("duplicate", Cause::TotalDiffers),
             Deviation::Stale => ("reordered", Cause::StaleValue),
+            Deviation::Unexpected => ("unexpected", Cause::OutputDiffers),
         };
         let more = Some(same.len() - 1).filter(|it| *it > 0).map(|it| format!(", and {it} more"));
         let what =
