@@ -4,6 +4,7 @@
 //! 2. The same topic and content (key, value, headers) as a failed or slow send is the same record. Clients may
 //!    re-encode it, in another batch or for another partition. So is a record with the content and the timestamp of a
 //!    slow or retried send that was acknowledged: a client may discard the response and retry its batch unchanged.
+//!    Unless the send has failed, one with another partition or sequence number is a resend, which has its own outcome.
 //! 3. Anything else is a new send, even if it reuses a sequence number.
 //!
 //! Rule 2 is a guess if the program also sends that content repeatedly on purpose. That is reported as uncertain.
@@ -128,6 +129,12 @@ pub(crate) struct Sends {
 }
 
 impl Outgoing {
+    /// True if the other has another partition, or another sequence number of the same session.
+    fn has_other_place(&self, other: &Outgoing) -> bool {
+        self.partition != other.partition
+            || (self.session() == other.session() && self.sequenced != other.sequenced)
+    }
+
     fn session(&self) -> Option<(i64, i16)> {
         self.sequenced.map(|sequenced| sequenced.session)
     }
@@ -202,7 +209,9 @@ impl Sends {
                 && (record.keeps_batches || last.session() != record.session());
             // Nothing has happened yet that would make a client retry.
             let is_too_soon = failed.is_none() && now - *began < SLOW;
-            if is_other_call || is_too_soon || *status == Status::Abandoned {
+            // The broker may acknowledge both in different places, and must then keep both. A send has only one outcome.
+            let is_beside = failed.is_none() && last.has_other_place(record);
+            if is_other_call || is_too_soon || is_beside || *status == Status::Abandoned {
                 Relation::Resend(index)
             } else {
                 Relation::Retry(index)

@@ -1,6 +1,7 @@
 //! The identity of sends, and the producers of a process.
 
 use kafka_protocol::messages::{produce_request::*, produce_response::*};
+use proptest::prelude::*;
 use retrial_types::{ProducerEpoch, ProducerId, Sequence};
 
 use super::*;
@@ -32,8 +33,13 @@ impl Process {
     }
 
     fn produced(&mut self, to: Pending, error: Option<ResponseError>) {
-        let result =
-            PartitionProduceResponse::default().with_error_code(error.map_or(0, |it| it.code()));
+        self.produced_at(0, to, error);
+    }
+
+    fn produced_at(&mut self, partition: i32, to: Pending, error: Option<ResponseError>) {
+        let result = PartitionProduceResponse::default()
+            .with_index(partition)
+            .with_error_code(error.map_or(0, |it| it.code()));
         let topic = TopicProduceResponse::default()
             .with_name(orders())
             .with_partition_responses(vec![result]);
@@ -61,6 +67,38 @@ impl Process {
         let id = Some(StrBytes::from(id).into());
         let sent = self.request(7, &request(&[value], 5, number).with_transactional_id(id));
         self.produced(sent, None);
+    }
+}
+
+proptest! {
+    /// The loss of a send shows only if its acknowledgement is in the history. No send here is a retry.
+    #[test]
+    fn each_equal_send_keeps_its_acknowledgement(
+        sends in prop::collection::vec((0..2, 0..3_u64, 5..7_i64, any::<bool>()), 2..5),
+        (is_transactional, is_librdkafka, is_unique) in any::<(bool, bool, bool)>(),
+    ) {
+        let mut app = Process::new();
+        app.wire.expect_unique_records(is_unique);
+        if is_librdkafka {
+            app.is_librdkafka();
+        }
+        let (mut sequences, mut pending) = ([0, 0], Vec::new());
+        for (index, &(partition, seconds, timestamp, is_awaited)) in (0..).zip(&sends) {
+            let sequence = &mut sequences[partition as usize];
+            // Without sequence numbers, only its partition tells a send from a retry.
+            let (number, partition) = if is_transactional { ((7, 0, *sequence), partition) } else { (PLAIN, index) };
+            *sequence += 1;
+            let mut request = request(&["a"], timestamp, number);
+            request.transactional_id = is_transactional.then(|| StrBytes::from("one").into());
+            request.topic_data[0].partition_data[0].index = partition;
+            pending.push((partition, app.request(7, &request)));
+            app.wait(seconds);
+            if is_awaited || index as usize + 1 == sends.len() {
+                pending.drain(..).for_each(|(partition, sent)| app.produced_at(partition, sent, None));
+            }
+        }
+        let events = app.take_events();
+        prop_assert_eq!(events.matches("ok app#").count(), sends.len(), "{}", events);
     }
 }
 
