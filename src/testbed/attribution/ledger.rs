@@ -164,6 +164,8 @@ pub(crate) struct Write {
     /// The machine that holds the data.
     pub store: NodeName,
     pub output: Arc<Output>,
+    /// The partition of a record, once its send has ended.
+    pub partition: Option<i32>,
     /// The newest input at that time. In a serial run, that is its cause.
     pub during: Option<Work>,
     /// The writes to the same entry before and after it.
@@ -336,6 +338,7 @@ impl Ledger {
             store: event.node.clone(),
             output: Arc::clone(output),
             during: self.inputs.len().checked_sub(1),
+            partition: None,
             previous: None,
             next: None,
             has_been_set: false,
@@ -346,6 +349,12 @@ impl Ledger {
         });
         self.link(index);
         index
+    }
+
+    pub fn on_send_ended(&mut self, record: &RecordId, to: &TopicPartition) {
+        if let Some(index) = self.sent.get(record) {
+            self.writes[*index].partition = Some(to.partition);
+        }
     }
 
     /// Makes a write the last of its entry.

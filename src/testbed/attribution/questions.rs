@@ -1,6 +1,10 @@
 //! Finds what would be a violation, had the judge not followed a proposal.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use retrial_history::{Change, Deviation, EventId, Medium, OutputSetup, Question, Standing};
 use retrial_plan::{ContractPlan, Untested};
@@ -57,7 +61,12 @@ impl<'q> Questions<'q> {
                 other.about != Some(Deviation::Unexpected) || other.outputs != late.outputs
             });
         }
-        all.into_iter().chain(of_inputs).chain(self.of_serial_run()).chain(late).collect()
+        all.into_iter()
+            .chain(of_inputs)
+            .chain(self.of_broadcasts())
+            .chain(self.of_serial_run())
+            .chain(late)
+            .collect()
     }
 
     fn of_unexpected(&self, writes: &[&Write]) -> impl Iterator<Item = Asked> {
@@ -232,7 +241,48 @@ impl<'q> Questions<'q> {
         })
     }
 
-    /// Asks about the outputs that cannot be compared, and those that equal records do not all cause.
+    /// Asks whether something is missing at a destination, unless the contract waives that.
+    fn unless_waived(
+        &self,
+        destination: &Destination,
+        name: Untested<'_>,
+        what: String,
+        reason: &str,
+    ) -> Option<Question> {
+        let (name, outputs) = (name.to_string(), vec![destination.name.clone()]);
+        let question =
+            self.ask(Deviation::Shortfall, outputs, what, Question::waiver(&name, reason));
+        self.judge.terms.setup.contract.waiver(&name).is_none().then_some(question)
+    }
+
+    /// Equal sends count in turn, so a repetition in one partition could make up for a loss in another.
+    fn of_broadcasts(&self) -> Vec<Asked> {
+        let (Judge { terms, ledger, .. }, mut all) = (self.judge, Vec::new());
+        for destination in terms.required().filter(|own| !own.broadcasts.is_empty()) {
+            let (name, mut reached) = (&destination.name, BTreeMap::<_, BTreeSet<_>>::new());
+            for write in ledger.writes_to(name).filter(|write| write.copies(self.logs) > 0) {
+                for credit in &write.credits {
+                    reached.entry(credit.work).or_default().extend(write.partition);
+                }
+            }
+            all.extend(reached.into_iter().filter_map(|(work, partitions)| {
+                let (input, count) = (&ledger.inputs[work], partitions.len());
+                let usual = destination.broadcasts.get(&self.judge.class(work));
+                let usual = usual.filter(|usual| count < **usual && self.is_complete(work))?;
+                let what = format!("{input} reached {count} of its {usual} partitions of {name}");
+                let question = self.unless_waived(
+                    destination,
+                    Untested::Partitions(name),
+                    what,
+                    "any will do",
+                )?;
+                Some((Some(input.event), question))
+            }));
+        }
+        all
+    }
+
+    /// Asks about the outputs that cannot be compared, and those that the serial run itself may have lost.
     fn of_serial_run(&self) -> Vec<Asked> {
         let terms = self.judge.terms;
         let unjudged = terms.setup.outputs.iter().filter_map(|OutputSetup { name, standing }| {
@@ -240,16 +290,27 @@ impl<'q> Questions<'q> {
             Some(Question { outputs: vec![name.clone()], ..Question::untested(self.of, name, why) })
         });
         let gaps = terms.required().filter_map(|destination| {
-            let (name, (fewer, all)) = (Untested::Gaps(&destination.name).to_string(), destination.gaps?);
+            let (name, (fewer, all)) = (&destination.name, destination.gaps?);
             let what = format!(
-                "even without faults, {fewer} of {all} records that differ only in their ids cause fewer outputs at {}",
-                destination.name
+                "even without faults, {fewer} of {all} records that differ only in their ids \
+                 cause fewer outputs at {name}"
             );
-            let answer = Question::waiver(&name, "it depends on the record's id");
-            let question = self.ask(Deviation::Shortfall, vec![destination.name.clone()], what, answer);
-            terms.setup.contract.waiver(&name).is_none().then_some(question)
+            self.unless_waived(
+                destination,
+                Untested::Gaps(name),
+                what,
+                "it depends on the record's id",
+            )
         });
-        unjudged.chain(gaps).map(|question| (None, question)).collect()
+        let aborts = terms.required().filter_map(|destination| {
+            let (name, send) = (&destination.name, &destination.unproven_retry.as_ref()?.content);
+            let what = format!(
+                "even without faults, it aborts `{send}` at {name}. That is lost, unless the \
+                 equal record after it is a retry"
+            );
+            self.unless_waived(destination, Untested::Aborted(name), what, "it retries them")
+        });
+        unjudged.chain(gaps).chain(aborts).map(|question| (None, question)).collect()
     }
 }
 

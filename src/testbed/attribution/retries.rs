@@ -1,16 +1,33 @@
-//! Finds the aborted sends of a serial run that its program has retried. Nothing is lost with those. Any other aborted send
-//! remains owed.
+//! Finds the aborted sends of a serial run that its program seems to have retried. Any other aborted send remains owed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use retrial_history::{EventId, RecordId};
+use retrial_history::{EventId, Output, RecordId};
 use retrial_plan::ContractPlan;
 
 use crate::{
-    ids::{is_time, is_unmistakable, words},
+    ids::{Work, is_time, is_unmistakable, words},
     items::{is_masked, without_indices},
     ledger::{Ledger, Write},
 };
+
+/// An aborted send after which the work on this input has committed an equal one.
+pub(crate) struct Retried {
+    pub work: Work,
+    pub send: Arc<Output>,
+    /// True if that went to another partition.
+    pub has_moved: bool,
+}
+
+impl Retried {
+    pub fn new([send, retry]: [&Write; 2]) -> Option<Self> {
+        let has_moved = send.partition.zip(retry.partition).is_some_and(|(from, to)| from != to);
+        Some(Retried { work: send.during?, send: Arc::clone(&send.output), has_moved })
+    }
+}
 
 /// Returns each aborted send after which the work on the same input has committed an equal one, and that retry. The fields of
 /// `mask` are left out, and the others are compared by what `compared` returns for their values. A committed send is the retry of
@@ -45,9 +62,12 @@ pub(crate) fn retries<'l>(
         let equal = committed.entry((write.during, &output.destination, content)).or_default();
         match aborted.get(record) {
             None => equal.push((write, BTreeSet::new())),
-            Some(transaction) => retries.extend(equal.iter_mut().find_map(|(retry, retried)| {
-                retried.insert(*transaction).then_some([write, *retry])
-            })),
+            Some(transaction) => {
+                equal.sort_by_key(|(retry, _)| retry.partition != write.partition);
+                retries.extend(equal.iter_mut().find_map(|(retry, retried)| {
+                    retried.insert(*transaction).then_some([write, *retry])
+                }));
+            }
         }
     }
     retries

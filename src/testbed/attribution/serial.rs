@@ -12,10 +12,10 @@ use retrial_history::{
 use retrial_plan::{ContractPlan, Plan};
 
 use crate::{
-    ids::{Ids, Work, has_digit, is_unmistakable, words},
+    ids::{Ids, Work, has_digit, is_time, is_unmistakable, words},
     items::{Fields, Item},
     ledger::{DELETED, Given, Ledger, Origin, Write, entry_key},
-    retries::retries,
+    retries::{Retried, retries},
 };
 
 /// The inputs that owe the same.
@@ -131,6 +131,8 @@ pub struct SerialRun {
     pub(crate) merged: BTreeSet<Work>,
     /// The records that it has aborted, each with the first event of its transaction.
     pub(crate) aborted: BTreeMap<RecordId, EventId>,
+    /// Those of them that it seems to have retried. The ledger lacks them.
+    retried: Vec<Retried>,
     /// See [`Plan::has_event_time`].
     has_event_time: bool,
     /// When each input was first received, in nanoseconds.
@@ -172,13 +174,14 @@ impl SerialRun {
         let aborted =
             sent.filter_map(|record| Some((record.clone(), aborted_in(record)?))).collect();
         let retries = retries(&whole.ledger, &aborted, plan.contract.get(name), str::to_owned);
-        let retried = BTreeSet::from_iter(retries.iter().map(|[send, _]| send.event));
-        let run = if retried.is_empty() {
+        let skipped = BTreeSet::from_iter(retries.iter().map(|[send, _]| send.event));
+        let retried = retries.into_iter().filter_map(Retried::new).collect();
+        let run = if skipped.is_empty() {
             whole
         } else {
-            SerialRun::without(history, plan, name, &retried)
+            SerialRun::without(history, plan, name, &skipped)
         };
-        SerialRun { aborted, ..run }
+        SerialRun { aborted, retried, ..run }
     }
 
     fn without(history: &History, plan: &Plan, name: &str, skipped: &BTreeSet<EventId>) -> Self {
@@ -228,6 +231,9 @@ impl SerialRun {
                         overwritten.extend(ledger.last_write(event, output));
                     }
                 }
+                Some(ProgramEvent::SendEnded { record, partition: Some(to), .. }) => {
+                    ledger.on_send_ended(record, to)
+                }
                 _ => {}
             }
         }
@@ -246,6 +252,7 @@ impl SerialRun {
             overwriting,
             merged: BTreeSet::new(),
             aborted: BTreeMap::new(),
+            retried: Vec::new(),
             has_event_time: plan.has_event_time(),
             received: ledger.inputs.iter().map(|input| history.event(input.event).at).collect(),
             awaited: plan.output_delay() + ContractPlan::TAIL,
@@ -324,6 +331,67 @@ impl SerialRun {
                 && *write.output.destination == *name
                 && !self.overwritten.contains(index)
         })
+    }
+
+    /// Returns an aborted send to a destination that the program may have meant in addition to its apparent retry.
+    ///
+    /// One input's history is the same either way. Only equal inputs without an abort show how many sends are meant.
+    pub(crate) fn unproven_retry(&self, name: &str) -> Option<Arc<Output>> {
+        let own = Vec::from_iter(
+            self.retried.iter().filter(|retried| *retried.send.destination == *name),
+        );
+        own.first()?;
+        let (values, mut sends) = (self.shared_values(), vec![Vec::new(); self.samples.len()]);
+        for write in self.ledger.writes_to(name) {
+            write.during.inspect(|work| sends[*work].push(write.partition));
+        }
+        // The numbers of sends and of their partitions.
+        let sends =
+            Vec::from_iter(sends.iter().map(|own| (own.len(), BTreeSet::from_iter(own).len())));
+        let mut usual: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for work in (0..sends.len()).filter(|work| own.iter().all(|retried| retried.work != *work))
+        {
+            usual.entry((&self.samples[work], &values[work])).or_default().insert(sends[work]);
+        }
+        let unproven = own.into_iter().find(|&&Retried { work, has_moved, .. }| {
+            has_moved
+                || usual.get(&(&self.samples[work], &values[work])) != Some(&[sends[work]].into())
+        });
+        unproven.map(|retried| Arc::clone(&retried.send))
+    }
+
+    /// Returns the words of each input's value, without times and without the fields in which no two inputs of its sample agree.
+    fn shared_values(&self) -> Vec<Vec<&String>> {
+        let fields = |work: Work| {
+            let slots = self.ledger.inputs[work].slots().iter();
+            let own = slots.filter(|(slot, word)| slot.starts_with(Field::VALUE) && !is_time(word));
+            own.map(move |(slot, word)| ((&self.samples[work], slot), word))
+        };
+        let (works, mut seen) = (0..self.samples.len(), BTreeSet::new());
+        let shared = BTreeMap::from_iter(
+            works.clone().flat_map(fields).filter(|field| !seen.insert(*field)),
+        );
+        let words = |work| {
+            fields(work).filter_map(|(slot, word)| shared.contains_key(&slot).then_some(word))
+        };
+        works.map(|work| words(work).collect()).collect()
+    }
+
+    /// Returns the inputs that send equal records to several partitions of a destination, each with the number of those.
+    pub(crate) fn broadcasts(&self, name: &str, plan: &Plan) -> BTreeMap<Class, usize> {
+        let mut equals: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for write in self.ledger.writes_to(name) {
+            let Some((work, partition)) = write.during.zip(write.partition) else { continue };
+            let values = write.output.content.fields.iter().map(|field| &field.value);
+            let content = Vec::from_iter(values.filter(|value| !is_time(value)));
+            equals.entry((work, content)).or_default().insert(partition);
+        }
+        let several = equals.into_iter().filter(|(_, partitions)| partitions.len() > 1);
+        let all = several.flat_map(|((work, _), partitions)| {
+            let class = &self.classes[work];
+            [class.clone(), class.extra(plan)].map(|class| (class, partitions.len()))
+        });
+        all.collect()
     }
 
     /// Returns the inputs that a write is for: those that it names, or else the one that was being processed.

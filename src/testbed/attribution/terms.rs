@@ -11,7 +11,8 @@ use std::{
 
 use indexmap::IndexMap;
 use retrial_history::{
-    Breach, ContractSetup, EffectSetup, Field, Medium, OutputSetup, Question, Setup, Standing,
+    Breach, ContractSetup, EffectSetup, Field, Medium, Output, OutputSetup, Question, Setup,
+    Standing,
 };
 use retrial_plan::{
     CausedOutput, ContractPlan, EffectKind, Plan, Untested, matches_masked, matches_pattern,
@@ -78,6 +79,10 @@ pub(crate) struct Destination {
     pub is_printed: bool,
     /// How many inputs cause fewer outputs here than others with the same value, and the number of those inputs.
     pub gaps: Option<(usize, usize)>,
+    /// See [`SerialRun::unproven_retry`].
+    pub unproven_retry: Option<Arc<Output>>,
+    /// See [`SerialRun::broadcasts`].
+    pub broadcasts: BTreeMap<Class, usize>,
     /// True if a request has a header that depends on its input, and is no copy of a part of that.
     has_computed_header: bool,
     /// See [`Destination::is_mostly_unchanged`].
@@ -616,6 +621,8 @@ impl Destination {
         self.keep_totals(run);
         self.is_unchanged = self.is_mostly_unchanged(run);
         self.gaps = gaps(run, &by_work, ids);
+        self.unproven_retry = run.unproven_retry(&self.name);
+        self.broadcasts = run.broadcasts(&self.name, plan);
         let gone = self.templates.iter().enumerate().filter_map(|(index, cause)| {
             let has_sample =
                 cause.sample.as_ref().is_none_or(|sample| run.samples.contains(sample));

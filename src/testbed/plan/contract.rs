@@ -269,6 +269,10 @@ pub enum Untested<'n> {
     Intermediate(&'n str),
     /// What a program writes to this output beside all that is owed.
     Unexpected(&'n str),
+    /// The sends to this output that a serial run aborts, and may or may not have retried.
+    Aborted(&'n str),
+    /// The partitions of this output to which one record causes equal sends.
+    Partitions(&'n str),
 }
 
 impl Untested<'_> {
@@ -293,6 +297,8 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Alternatives(topic) => write!(f, "alternatives in {topic}"),
             Untested::Intermediate(output) => write!(f, "intermediate records in {output}"),
             Untested::Unexpected(output) => write!(f, "further writes to {output}"),
+            Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
+            Untested::Partitions(output) => write!(f, "partitions of {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
             Untested::Rejection(output) => write!(f, "rejection by {output}"),
         }

@@ -97,6 +97,11 @@ impl Attribution {
             EventKind::Program(ProgramEvent::Sent { record, topic, .. }) => {
                 self.topics.insert(record.clone(), topic.clone());
             }
+            EventKind::Program(ProgramEvent::SendEnded { record, partition: Some(to), .. }) => {
+                self.subjects
+                    .iter_mut()
+                    .for_each(|subject| subject.ledger.on_send_ended(record, to));
+            }
             EventKind::Program(ProgramEvent::Waived { record, with: with @ Some(_) }) => {
                 for subject in &mut self.subjects {
                     subject

@@ -2,14 +2,15 @@
 //! `table/7 total=3` sets the entry 7, and `table/7` deletes it.
 
 mod accounting;
+mod equal_sends;
 mod properties;
 mod state;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use retrial_history::{
-    Breach, Change, Content, Delivery, EffectMatch, History, Input, Medium, Output, ProgramEvent,
-    RecordId, Source, Standing, TrialEvent,
+    Breach, Change, Content, Delivery, EffectMatch, History, Input, Medium, Outcome, Output,
+    ProgramEvent, RecordId, Source, Standing, TrialEvent,
 };
 use retrial_plan::{ContractPlan, EventName, Irregularity, Plan};
 use retrial_scenario::{Scenario, contracts};
@@ -48,7 +49,7 @@ fn planted(plan: &Plan) -> PlantedIds {
 
 /// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `fault` is a fault, and
 /// `calm` ends its round. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
-/// same transaction.
+/// same transaction. A send that ends with `>1` goes to that partition.
 fn history(plan: &Plan, steps: &str) -> History {
     let mut history = History { events: Vec::new(), ..retrial_script::history_of("") };
     let mut by: Arc<str> = "billing/1".into();
@@ -57,6 +58,7 @@ fn history(plan: &Plan, steps: &str) -> History {
         aborted_in =
             step.starts_with("aborted ").then(|| aborted_in.unwrap_or(history.events.len()));
         let step = step.trim_start_matches("aborted ");
+        let (step, partition) = step.split_once('>').unwrap_or((step, "0"));
         let (head, rest) = step.split_once(' ').unwrap_or((step, ""));
         if let Some(member) = head.strip_prefix('@') {
             by = format!("billing/{member}").into();
@@ -130,10 +132,18 @@ fn history(plan: &Plan, steps: &str) -> History {
                 record: (medium == Medium::Topic).then_some(record),
                 effects,
             };
-            history.append("store".into(), None, ProgramEvent::Output(output.into()).into());
+            let ended = output.record.clone().map(|record| send_ended(record, partition));
+            for event in [ProgramEvent::Output(output.into())].into_iter().chain(ended) {
+                history.append("store".into(), None, event.into());
+            }
         }
     }
     history
+}
+
+fn send_ended(record: RecordId, partition: &str) -> ProgramEvent {
+    let partition = Some(TopicPartition::new("bills", partition.parse().unwrap()));
+    ProgramEvent::SendEnded { record, outcome: Outcome::Ok, partition, offset: Offset(0) }
 }
 
 /// The program gets the record's number, and a clock that differs between runs.
