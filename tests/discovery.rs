@@ -47,6 +47,15 @@ impl Project {
         (printed.matches("discovery number=").count(), printed)
     }
 
+    /// Requires that a report has commands, and that their files exist.
+    #[track_caller]
+    fn assert_has_printed_files(&self, report: &str) {
+        assert_has(report, &["retrial run "]);
+        for command in report.split("retrial run ").skip(1) {
+            assert!(self.0.path().join(command.split(' ').next().unwrap()).exists(), "{report}");
+        }
+    }
+
     fn read(&self, name: &str) -> String {
         fs::read_to_string(self.0.path().join(name)).unwrap()
     }
@@ -133,7 +142,8 @@ fn a_contract_from_brief_serial_runs_raises_no_alarm_about_a_later_record() {
     let body = r#"(n := int(json.loads(record.value())["id"][6:])) < 60 or n % 2"#;
     let program =
         CHARGER.replace("TOPICS", "1").replace("BODY", &format!("({body}) and record.value()"));
-    let report = Project::new(&[("main.py", &program)]).check(
+    let project = Project::new(&[("main.py", &program)]);
+    let report = project.check(
         0,
         &[
             "--value",
@@ -143,7 +153,23 @@ fn a_contract_from_brief_serial_runs_raises_no_alarm_about_a_later_record() {
             "--set=contract.billing.waive.'gaps in POST payments/charges'='sampled'",
         ],
     );
-    assert_has(&report, &["The check begins again", "PASS"]);
+    assert_has(&report, &["The check begins again", "! withdrawn: billing loses work", "PASS"]);
+    project.assert_has_printed_files(&report);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_violation_in_the_warm_up_outlasts_the_fall_back_to_other_input() {
+    let project = Project::new(&[("main.py", include_str!("fixtures/programs/warm_up.py"))]);
+    let check = |code, mode| {
+        let slow = ["--set=producers.input.every=500ms", "--set=groups.billing.members=1"];
+        let flags = [mode, "--only=leader-move", "--pairs=0", "--fail-fast"];
+        project.check(code, &[&slow[..], &flags].concat())
+    };
+    let report = check(1, "--env=MODE=drops");
+    assert_has(&report, &["✗ billing loses work under no fault at all", "charges: lost"]);
+    project.assert_has_printed_files(&report);
+    assert_has(&check(0, "--env=MODE=batches"), &["! withdrawn: billing stalls"]);
 }
 
 #[test]

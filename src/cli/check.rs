@@ -1,5 +1,6 @@
 //! `retrial check`: finds the delivery semantics of a program, or of the programs of a scenario.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -9,7 +10,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow, bail};
 use retrial_check::{
     CheckError, Discovered, Fault, Options, Outcome, Program, Progress, Sample, describe, discover,
-    finding_text,
 };
 use retrial_env::Lock;
 use retrial_harness::report::{
@@ -94,8 +94,13 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
                     args.seed.unwrap_or(1),
                     &options(args, None, Vec::new()),
                 );
-                let session =
-                    Session { args, limits: &limits, programs: Programs::here(), shard: None };
+                let session = Session {
+                    args,
+                    limits: &limits,
+                    programs: Programs::here(),
+                    shard: None,
+                    announced: RefCell::default(),
+                };
                 return session.conclude(&outcome, streams);
             }
             found => found.flatten(),
@@ -118,11 +123,14 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         limits: &limits,
         programs: Programs::of(&plan),
         shard: shard(&text, plan.run.seed, &options),
+        announced: RefCell::default(),
     };
-    let mut outcome = session.search(plan, options, streams).map_err(|error| match &found {
+    let outcome = session.search(plan, options, streams).map_err(|error| match &found {
         Some(found) => with_draft(&error.to_string(), found, args, &streams.consent.given),
         None => error.into(),
-    })?;
+    });
+    // The search's own error matters more.
+    let mut outcome = outcome.inspect_err(|_| drop(session.restore_announced()))?;
     if let Some(found) = found {
         outcome.add_discovery(found);
     }
@@ -399,6 +407,8 @@ struct Session<'s> {
     limits: &'s Limits,
     programs: Programs,
     shard: Option<Shard>,
+    /// The files whose commands have been printed, with their texts.
+    announced: RefCell<BTreeMap<PathBuf, String>>,
 }
 
 impl Session<'_> {
@@ -411,30 +421,25 @@ impl Session<'_> {
     ) -> Result<Outcome, CheckError> {
         let mut so_far = Outcome::unstarted(&plan.name, plan.run.seed, &options);
         let mut shown = BTreeSet::new();
-        let unstarted = so_far.clone();
-        let on_results = |outcome: Option<Outcome>, streams: &Streams| {
-            let Some(outcome) = outcome else {
-                // This removes the files of their findings.
-                let _ = self.save(&unstarted, &mut self.report(&unstarted, true), &[], streams);
-                (so_far, shown) = (unstarted.clone(), BTreeSet::new());
-                return "    Longer serial runs show more than the first ones, so the results so far are void. The check begins again.\n".into();
-            };
+        let on_results = |outcome: Outcome, streams: &Streams| {
             let (mut report, mut text) = (self.report(&outcome, true), String::new());
-            let is_new = |index: &usize| {
-                shown.insert((
-                    report.findings[*index].severity,
-                    report.findings[*index].title.clone(),
-                ))
-            };
-            let new: Vec<_> = (0..report.findings.len()).filter(is_new).collect();
-            if new.iter().any(|index| report.findings[*index].severity == Severity::Failure) {
+            let titles = outcome.findings.iter().map(|finding| outcome.stable_title(finding));
+            let new = titles.enumerate().filter(|(index, title)| {
+                shown.insert((report.findings[*index].severity, title.clone()))
+            });
+            let new: Vec<_> = new.collect();
+            if new.iter().any(|(index, _)| report.findings[*index].severity == Severity::Failure) {
                 // If this fails, it does so again at the end, and is reported then.
                 let _ = self.save(&outcome, &mut report, &[], streams);
             }
-            text.extend(
-                new.into_iter()
-                    .map(|index| announcement(&report.findings[index], self.limits, streams)),
-            );
+            for (index, title) in new {
+                let finding = &report.findings[index];
+                text += &announcement(&title, finding, self.limits, streams);
+                if let (Severity::Failure, Some(file)) = (finding.severity, &finding.file) {
+                    let scenario = self.programs.add_to(&outcome.to_file(&outcome.findings[index]));
+                    self.announced.borrow_mut().insert(file.into(), scenario);
+                }
+            }
             so_far = outcome;
             secrets::mask(&text).into_owned()
         };
@@ -514,7 +519,16 @@ impl Session<'_> {
                 results.write(&results.new_path("accept", "toml"), &text)?;
             }
         }
+        self.restore_announced()?;
         save_report(report, runs, results.as_ref(), self.limits.began.elapsed(), self.args, streams)
+    }
+
+    /// Writes the files of printed commands again if newer results lack them, as they do those of withdrawn findings.
+    fn restore_announced(&self) -> anyhow::Result<()> {
+        for (file, text) in self.announced.borrow().iter().filter(|(file, _)| !file.exists()) {
+            Results::at(file.parent().expect("it is in an output directory"))?.write(file, text)?;
+        }
+        Ok(())
     }
 }
 
@@ -576,28 +590,29 @@ fn reporter(
             )
         }
         Progress::Doing(what, trials) => updates.status(what, Estimate::Trials(trials)),
-        Progress::Results(outcome) => {
-            updates.send(Update::Results(Some(Box::new(outcome.clone()))))
-        }
-        Progress::Restarting => updates.send(Update::Results(None)),
+        Progress::Results(outcome) => updates.send(Update::Results(Box::new(outcome.clone()))),
+        Progress::Restarting => updates.send(Update::Note(
+            "    Longer serial runs show more than the first ones. The check begins again, \
+             and judges its findings so far by those.",
+        )),
     }
 }
 
-/// Returns the line about a new finding and, if it fails the check, all that is known of it so far.
-fn announcement(finding: &Finding, limits: &Limits, streams: &Streams) -> String {
+/// Returns the line about a new finding and, if it fails the check, its violation and command. The report has the evidence.
+fn announcement(title: &str, finding: &Finding, limits: &Limits, streams: &Streams) -> String {
     let (label, details) = match finding.severity {
         Severity::Failure => {
-            (Tone::Bad.paint("    FOUND"), finding_text(finding, &streams.layout()) + "\n")
+            let what = finding.violation.iter().chain(&finding.advice).take(1);
+            let what = what.map(|what| fit(&format!("    {what}"), streams.layout().width));
+            let command = finding.command.iter().map(|command| format!("    {command}\n"));
+            (Tone::Bad.paint("    FOUND"), what.chain(command).collect::<String>() + "\n")
         }
         Severity::Accepted => (Tone::Warning.paint(" ACCEPTED"), String::new()),
         Severity::Allowed => (Tone::Warning.paint("  ALLOWED"), String::new()),
     };
     let (seconds, under) =
         (limits.began.elapsed().as_secs_f64(), finding.under.first().map_or("", String::as_str));
-    // The line has the title already.
-    let details: String =
-        details.split_inclusive('\n').skip_while(|line| !line.starts_with("    ")).collect();
-    format!("{label} [{seconds:5.1}s] {} under {under}\n{details}", finding.title)
+    streams.layout().finish(format!("{label} [{seconds:5.1}s] {title} under {under}\n{details}"))
 }
 
 /// Writes a report as JUnit XML, as a page, as SARIF and as JSON, and adds the path of the page to it.

@@ -41,16 +41,22 @@ pub(super) enum Estimate {
 pub(super) enum Update {
     /// What it is doing.
     Status(String, Option<Estimate>),
-    /// Its results so far; `None` if the earlier ones are void.
-    Results(Option<Box<Outcome>>),
+    /// Its results so far.
+    Results(Box<Outcome>),
+    /// A line to print.
+    Note(&'static str),
 }
 
 /// The end of a channel on which a phase sends those.
-pub(super) struct Updates(Sender<Update>);
+pub(super) struct Updates(Sender<Update>, Interrupt);
 
 impl Updates {
     /// Breaks if the phase has been abandoned.
     pub fn send(&self, update: Update) -> ControlFlow<()> {
+        // A signal to the whole process group may have disturbed the trial that this is about.
+        if self.1.is_pressed() {
+            return ControlFlow::Break(());
+        }
         self.0.send(update).map_or(ControlFlow::Break(()), ControlFlow::Continue)
     }
 
@@ -71,30 +77,35 @@ impl Limits {
         &self,
         streams: &mut Streams,
         phase: impl FnOnce(Updates) -> T + Send + 'static,
-        mut on_results: impl FnMut(Option<Outcome>, &Streams) -> String,
+        mut on_results: impl FnMut(Outcome, &Streams) -> String,
     ) -> Option<T> {
         if self.is_reached() {
             return None;
         }
         let (sender, updates) = mpsc::channel();
-        let worker = thread::spawn(move || phase(Updates(sender)));
+        let sender = Updates(sender, self.interrupt.clone());
+        let worker = thread::spawn(move || phase(sender));
         let (mut line, mut status) = (LiveLine::new(streams), Status::new(String::new(), None));
         let is_done = loop {
-            let update = updates.recv_timeout(POLL_INTERVAL);
-            match update {
-                // A signal to the whole process group may have disturbed the trial that this is about.
-                _ if self.is_reached() => break false,
-                Ok(Update::Status(text, _)) if text == status.text => {}
-                Ok(Update::Status(text, estimate)) => {
-                    self.learn(&std::mem::replace(&mut status, Status::new(text, estimate)))
+            let first = updates.recv_timeout(POLL_INTERVAL);
+            let is_done = matches!(first, Err(RecvTimeoutError::Disconnected));
+            let is_reached = self.is_reached();
+            // What was sent before the limit counts, even if it is still in the queue.
+            for update in Vec::from_iter(first.into_iter().chain(updates.try_iter())) {
+                match update {
+                    Update::Status(text, _) if text == status.text => {}
+                    Update::Status(text, estimate) => {
+                        self.learn(&std::mem::replace(&mut status, Status::new(text, estimate)))
+                    }
+                    Update::Results(outcome) => {
+                        let text = on_results(*outcome, streams);
+                        text.lines().for_each(|text| line.print(streams.err, text));
+                    }
+                    Update::Note(text) => line.print(streams.err, text),
                 }
-                Ok(Update::Results(outcome)) => {
-                    on_results(outcome.map(|boxed| *boxed), streams)
-                        .lines()
-                        .for_each(|text| line.print(streams.err, text));
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => break true,
+            }
+            if is_done || is_reached {
+                break !is_reached;
             }
             line.show(streams.err, || self.describe(&status));
         };

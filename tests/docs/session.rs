@@ -170,7 +170,7 @@ fn excerpt(output: &str, from: Option<&str>, to: Option<&str>) -> Result<String,
     // Whether `shrink` and `check` print their progress depends on the speed of the machine.
     let progress =
         Regex::new(r"^ +(shrinking:|(ALLOWED|ACCEPTED) \[|looking for |trying a |\[\d+:\d\d\] |making serial runs|\d+ of \d+ trials$)").unwrap();
-    // A finding that fails a check is shown in full twice: when it is found, and in the report.
+    // A finding that fails a check is announced when it is found, with the time.
     let output = Regex::new(r"(?ms)^ +FOUND \[.*?\n\n").unwrap().replace_all(output, "");
     let lines = output.lines().filter(|line| !progress.is_match(line));
     let lines: Vec<&str> = lines.map(str::trim_end).collect();

@@ -17,6 +17,10 @@ use crate::rounds::{END, Round, fault_id, plan_of, round_id};
 use crate::space::{Fault, Load};
 use crate::stage::Stage;
 
+/// Each round that a test has judged, whatever has become of it.
+#[cfg(test)]
+pub(crate) static JUDGED: std::sync::Mutex<Vec<Tried>> = std::sync::Mutex::new(Vec::new());
+
 /// What repeats a trial.
 #[derive(Clone, Debug)]
 pub(crate) struct Attempt {
@@ -27,10 +31,11 @@ pub(crate) struct Attempt {
 }
 
 /// What is kept of one round.
+#[derive(Clone)]
 pub(crate) struct Tried {
     /// Its trial, up to and including it.
     pub attempt: Attempt,
-    /// The rounds that followed it in that trial.
+    /// The rounds that followed it in that trial or, if that has not begun, the one that was to come.
     pub later: Vec<Round>,
     /// One for each claim.
     pub judgements: Vec<Judgement>,
@@ -42,6 +47,8 @@ pub(crate) struct Tried {
     pub has_begun: bool,
     /// False if a fault could not be injected, because its point did not occur or no machine had its role.
     pub has_fired: bool,
+    /// True if it ran for another purpose, such as a reduction. Its violations count, but it is no evidence that a claim holds.
+    pub is_incidental: bool,
     /// True if the trial did not become quiescent after it.
     pub is_unsettled: bool,
     /// Set if the trial ended with a bug in the simulation.
@@ -62,6 +69,23 @@ pub(crate) struct Tried {
 impl Tried {
     pub fn round(&self) -> &Round {
         self.attempt.round()
+    }
+
+    /// Returns it as an incidental round. An unknown verdict says nothing there, since its trial may have been cut short.
+    pub fn incidental(mut self) -> Tried {
+        for judgement in &mut self.judgements {
+            match judgement {
+                Judgement::Violated(_) => {}
+                Judgement::Asked if !self.is_unsettled => {}
+                _ => *judgement = Judgement::Skipped,
+            }
+        }
+        Tried { is_incidental: true, remarks: Remarks::new(), ..self }
+    }
+
+    /// True if it counts as a round in which its faults were tried.
+    pub fn is_evidence(&self) -> bool {
+        self.has_fired && !self.is_incidental
     }
 
     pub fn faults(&self) -> Vec<Fault> {
@@ -181,9 +205,10 @@ impl Attempt {
                 judgements: if is_bug { Vec::new() } else { judge.round(&is_own, &questions, is_last, tolerated) },
                 questions,
                 sends: if is_last { sends(trial) } else { SortedSet::new() },
-                later: self.rounds[index + 1..starts.len()].to_vec(),
+                later: self.rounds[index + usize::from(has_begun)..starts.len()].to_vec(),
                 has_begun,
                 has_fired,
+                is_incidental: false,
                 is_unsettled: is_last && fired(END).is_none(),
                 bug: (is_bug && is_last).then(|| Find::of_end(trial)).flatten(),
                 notices: if is_last { Notices::of(trial) } else { Notices::default() },
@@ -198,6 +223,8 @@ impl Attempt {
         });
         let mut all: Vec<_> = each.collect();
         backdate_unknown(&mut all, &starts, trial);
+        #[cfg(test)]
+        JUDGED.lock().expect("no test panics with it").extend(all.iter().cloned());
         tracing::debug!(seed = self.seed, time = ?trial.virtual_time, events = trial.history.events.len(), is_settled = fired(END).is_some(), "trial");
         all
     }

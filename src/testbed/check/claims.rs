@@ -51,6 +51,7 @@ pub(crate) struct Claim {
 }
 
 /// The result of one claim in one trial.
+#[derive(Clone)]
 pub(crate) enum Judgement {
     Holds,
     /// One find for each cause, with its remedy.

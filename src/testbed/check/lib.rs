@@ -15,6 +15,7 @@
 //! | `stage`, `reference`, `points` | the plan without faults, its trial, and the kinds of action in it |
 //! | `planning`, `rounds` | generates rounds, and packs them into trials |
 //! | `attempt`, `search` | runs one trial and divides its results; runs all of them |
+//! | `ledger` | keeps the result of every round |
 //! | `reduce` | makes a finding minimal, and measures its failure rate |
 //! | `outcome`, `accept`, `coverage` | groups the results, and sets the known findings apart |
 //! | `report`, `matrix`, `topology`, `terminal` | builds the public `CheckReport`, and renders it as text |
@@ -29,6 +30,7 @@ mod discover;
 mod error;
 mod expectations;
 mod faults;
+mod ledger;
 mod matrix;
 mod merge;
 mod options;
@@ -60,4 +62,4 @@ pub use outcome::Outcome;
 pub use report::describe;
 pub use search::{Progress, check};
 pub use space::Fault;
-pub use terminal::{finding_text, text};
+pub use terminal::text;

@@ -273,7 +273,8 @@ fn headline(merged: &CheckReport, worst: &CheckReport) -> String {
     let text = match (merged.result, has(Severity::Failure)) {
         (Conclusion::Fail, Some(failure)) => failure.title.clone(),
         (Conclusion::Fail, None) => return worst.headline.clone(),
-        (Conclusion::Interrupted, _) => format!("after {tried}"),
+        (Conclusion::Interrupted, Some(failure)) => format!("after {tried}: {}", failure.title),
+        (Conclusion::Interrupted, None) => format!("after {tried}"),
         (Conclusion::Pass, _) if worst.headline.contains(BUDGET_SPENT) => {
             format!("no new finding under {tried}{BUDGET_SPENT}")
         }

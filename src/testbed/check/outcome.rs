@@ -63,11 +63,26 @@ pub(crate) struct Tally {
     worst: Status,
 }
 
+impl Tally {
+    fn new(claim: &Claim) -> Self {
+        Tally {
+            claim: claim.clone(),
+            held: 0,
+            unchecked: 0,
+            vacuous: None,
+            asked: Vec::new(),
+            worst: Status::NotChecked,
+        }
+    }
+}
+
 /// The rounds in which one claim was violated for one cause, or could not be judged.
 #[derive(Clone, Debug)]
 pub struct Finding {
     /// An index into the tallies; `None` for a bug in the simulation.
     pub(crate) claim: Option<usize>,
+    /// The same claim among those of its trial, which may have had other input and so other outputs.
+    pub(crate) claim_in_trial: Option<usize>,
     /// What its trial shows; `None` if its verdict is unknown.
     pub(crate) find: Option<Find>,
     /// The remedy if one is known, or why the verdict is unknown.
@@ -101,6 +116,10 @@ pub struct Outcome {
     pub(crate) is_unfinished: bool,
     /// Set if a trial has outputs that brief serial runs lack, until full ones have confirmed the contracts.
     pub(crate) unconfirmed: Option<Arc<Stage>>,
+    /// The titles of the failures that a further trial has yet to confirm.
+    pub(crate) suspected: SortedSet<String>,
+    /// The titles of the violations that a further trial has explained, each with the reason.
+    pub(crate) withdrawn: SortedMap<String, &'static str>,
     /// The number of single faults that the options select.
     pub(crate) selected: usize,
     /// The faults that they select only for other shards.
@@ -134,14 +153,15 @@ impl Finding {
     pub fn plan(&self) -> Plan {
         let Attempt { stage, rounds, seed } = &self.attempt;
         let mut plan = plan_of(stage, rounds, false);
-        plan.expectations =
-            Vec::from_iter(self.claim.map(|it| stage.claims[it].expectation.clone()));
+        plan.expectations = Vec::from_iter(
+            self.claim_in_trial.map(|index| stage.claims[index].expectation.clone()),
+        );
         // The lag of a group that does not commit would remain after the fix.
         if let Some(Claim {
             symptom: Symptom::Stall | Symptom::Blocked | Symptom::BlockedByNull,
             of,
             ..
-        }) = self.claim.map(|it| &stage.claims[it])
+        }) = self.claim_in_trial.map(|index| &stage.claims[index])
             && stage.uncommitted.contains(of)
         {
             plan.expectations = [Guarantee::EffectAtLeastOnce, Guarantee::KeepsWorking]
@@ -191,6 +211,8 @@ impl Outcome {
             is_cut_short: true,
             is_unfinished: true,
             unconfirmed: None,
+            suspected: SortedSet::new(),
+            withdrawn: SortedMap::new(),
             selected: 0,
             of_other_shards: SortedSet::new(),
             reference: None,
@@ -223,14 +245,6 @@ impl Outcome {
 
     pub(crate) fn new(reference: &Reference, singles: &[Round], options: &Options) -> Self {
         let Reference { stage, points, silent, unpaced, .. } = reference;
-        let tallies = stage.claims.iter().map(|claim| Tally {
-            claim: claim.clone(),
-            held: 0,
-            unchecked: 0,
-            vacuous: None,
-            asked: Vec::new(),
-            worst: Status::NotChecked,
-        });
         let mut coverage = Coverage {
             points: points.iter().map(ToString::to_string).collect(),
             ..Coverage::default()
@@ -243,7 +257,7 @@ impl Outcome {
         let contracts = stage.setup.contracts.iter();
         let silent = silent.iter().map(|name| (String::new(), name.clone()));
         Outcome {
-            tallies: tallies.collect(),
+            tallies: stage.claims.iter().map(Tally::new).collect(),
             coverage,
             flows: reference.flows.clone(),
             reference: Some(reference.digest.clone()),
@@ -252,6 +266,9 @@ impl Outcome {
                 .map(|it| (it, Remark::BestEffort("it never responded".into())))
                 .collect(),
             questions: Questions::new(stage),
+            withdrawn: reference.withdrawn.clone(),
+            is_cut_short: true,
+            is_unfinished: true,
             ..Outcome::empty(&stage.plan, options)
         }
     }
@@ -275,8 +292,12 @@ impl Outcome {
             let advice = "This is a bug in Retrial, not in your program. Report it with this file.";
             self.add_finding(self.finding(tried, None, Some(bug), Some(advice)));
         }
-        for (index, judgement) in tried.judgements.iter().enumerate() {
-            let tally = &mut self.tallies[index];
+        for (own, judgement) in tried.judgements.iter().enumerate() {
+            if matches!(judgement, Judgement::Skipped) {
+                continue;
+            }
+            let index = self.tally_of(&tried.attempt.stage.claims, own);
+            let (tally, claim) = (&mut self.tallies[index], Some((index, own)));
             match judgement {
                 Judgement::Holds => tally.held += usize::from(tried.has_fired),
                 Judgement::Vacuous(reason) => {
@@ -294,20 +315,15 @@ impl Outcome {
                 }
                 other if tally.claim.is_detail() => tally.worst = other.status().max(tally.worst),
                 Judgement::Unknown(reason) => {
-                    self.add_finding(self.finding(tried, Some(index), None, Some(reason)))
+                    self.add_finding(self.finding(tried, claim, None, Some(reason)))
                 }
                 Judgement::Violated(finds) => {
-                    let is_by_cause =
-                        tally.claim.is_required || !tried.attempt.stage.plan.run.paced;
-                    for (find, advice) in
-                        finds.iter().take(if is_by_cause { finds.len() } else { 1 })
-                    {
-                        self.add_finding(self.finding(
-                            tried,
-                            Some(index),
-                            Some(find),
-                            advice.as_deref(),
-                        ));
+                    for (position, (find, advice)) in finds.iter().enumerate() {
+                        let mut finding = self.finding(tried, claim, Some(find), advice.as_deref());
+                        if position > 0 && !self.is_by_cause(&finding) {
+                            finding.rounds = 0;
+                        }
+                        self.add_finding(finding);
                     }
                 }
             }
@@ -319,9 +335,24 @@ impl Outcome {
         }
     }
 
+    /// Returns the tally of one of a trial's claims. Those may differ from the others if the search has changed its input.
+    fn tally_of(&mut self, claims: &[Claim], own: usize) -> usize {
+        let claim = &claims[own];
+        let is_same = |tally: &Tally| {
+            (tally.claim.symptom, &tally.claim.expectation) == (claim.symptom, &claim.expectation)
+        };
+        let known = self.tallies.get(own).is_some_and(is_same).then_some(own);
+        let index = known.or_else(|| self.tallies.iter().position(is_same)).unwrap_or_else(|| {
+            self.tallies.push(Tally::new(claim));
+            self.tallies.len() - 1
+        });
+        self.tallies[index].claim.is_required |= claim.is_required;
+        index
+    }
+
     fn add_results(&mut self, tried: &Tried) {
         let results = self.results.entry(tried.faults()).or_default();
-        results.fired += usize::from(tried.has_fired);
+        results.fired += usize::from(tried.is_evidence());
         let claims = &tried.attempt.stage.claims;
         for (claim, judgement) in claims.iter().zip(&tried.judgements) {
             let is_whole = claim.output().is_none();
@@ -336,20 +367,23 @@ impl Outcome {
         }
     }
 
+    /// `claim` has an index into the tallies, and one into the claims of the trial.
     fn finding(
         &self,
         tried: &Tried,
-        claim: Option<usize>,
+        claim: Option<(usize, usize)>,
         find: Option<&Find>,
         advice: Option<&str>,
     ) -> Finding {
-        let occurrence = claim.map(|it| Occurrence::new(tried, it, find));
+        let (claim, claim_in_trial) = claim.unzip();
+        let occurrence = claim_in_trial.map(|own| Occurrence::new(tried, own, find));
         let is_required = claim.is_some_and(|it| self.tallies[it].claim.is_required);
         Finding {
             claim,
+            claim_in_trial,
             find: find.cloned(),
             advice: advice.map(str::to_owned),
-            rounds: 1,
+            rounds: usize::from(!tried.is_incidental),
             causes: find.and_then(cause_of).into_iter().collect(),
             under: vec![tried.faults()],
             attempt: tried.attempt.clone(),
@@ -365,8 +399,12 @@ impl Outcome {
 
     /// Each cause that fails the check needs a fix and so a finding of its own. An allowed violation gets only one example,
     /// if each would cost a further trial to reduce.
+    pub(crate) fn is_by_cause(&self, finding: &Finding) -> bool {
+        self.severity(finding) != Severity::Allowed || !finding.attempt.stage.plan.run.paced
+    }
+
     pub(crate) fn add_finding(&mut self, new: Finding) {
-        let is_by_cause = self.is_required(&new) || !new.attempt.stage.plan.run.paced;
+        let is_by_cause = self.is_by_cause(&new);
         let is_same = |it: &&mut Finding| {
             (it.claim, it.status(), it.accepted) == (new.claim, new.status(), new.accepted)
                 && (!is_by_cause || it.anomaly() == new.anomaly())
@@ -377,7 +415,7 @@ impl Outcome {
             known.occurrences.extend(new.occurrences);
             return new.under.into_iter().for_each(|it| add_condition(&mut known.under, it));
         }
-        self.findings.push(new);
+        self.findings.push(Finding { rounds: new.rounds.max(1), ..new });
         let mut findings = std::mem::take(&mut self.findings);
         findings.sort_by_key(|finding| Reverse((self.severity(finding), finding.status())));
         self.findings = findings;
@@ -415,6 +453,7 @@ impl Outcome {
         let is_covered = self.status() == Status::Holds && min_coverage.is_some_and(is_enough);
         self.findings.iter().any(|finding| self.is_required(finding))
             || (self.unconfirmed.is_none()
+                && self.suspected.is_empty()
                 && (!self.is_unfinished || is_covered || self.questions.is_open()))
     }
 

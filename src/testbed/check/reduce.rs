@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use crate::attempt::{Attempt, Tried};
 use crate::claims::Judgement;
-use crate::outcome::{Finding, Rate};
+use crate::outcome::{Finding, Outcome, Rate};
 
 /// The seeds on which the failure rate of a finding that fails the check is measured.
 const SEEDS: u64 = 4;
@@ -12,7 +12,13 @@ const SEEDS: u64 = 4;
 const MAX_SEEDS: u64 = 10;
 
 /// Returns the finding with a minimal trial. One that does not fail the check is worth only one further trial.
-pub(crate) fn reduce(finding: &Finding, is_required: bool) -> Finding {
+/// `run` runs a trial, hurried or not.
+pub(crate) fn reduce(
+    finding: &Finding,
+    outcome: &Outcome,
+    run: impl Fn(&Attempt, bool) -> Vec<Tried>,
+) -> Finding {
+    let is_required = outcome.is_required(finding);
     let (mut best, found) = (finding.clone(), &finding.attempt);
     if finding.claim.is_none() || finding.find.is_none() {
         return best;
@@ -27,18 +33,23 @@ pub(crate) fn reduce(finding: &Finding, is_required: bool) -> Finding {
     let needs_patience = Cell::new(false);
     let repeat = |attempt: Attempt, is_hurried: bool| {
         let is_hurried = is_hurried && !needs_patience.get();
-        let rounds = attempt.run(is_hurried);
+        let rounds = run(&attempt, is_hurried);
         let again = shown_by(finding, &attempt, &rounds);
         if again.is_none() && is_hurried && is_required && rounds.iter().any(Tried::is_undecided) {
             needs_patience.set(true);
-            return shown_by(finding, &attempt, &attempt.run(false));
+            return shown_by(finding, &attempt, &run(&attempt, false));
         }
         again
     };
-    let mut rate = Rate::default();
-    while rate.trials < least || (rate.failures < 2 && rate.trials < most) {
+    // Its file fails for any cause, so all count for the rate. But its title has been announced, and names that file.
+    let is_example = |again: &Finding| outcome.stable_title(again) == outcome.stable_title(finding);
+    let (mut rate, mut example) = (Rate::default(), None);
+    // A warm-up depends on the rounds that were to follow it, for example in its number of members.
+    let is_alone =
+        found.rounds.len() == 1 && (finding.later.is_empty() || !found.round().faults.is_empty());
+    while rate.trials < least || ((rate.failures < 2 || example.is_none()) && rate.trials < most) {
         let alone = last(1, found.seed.wrapping_add(rate.trials));
-        let is_known = rate.trials == 0 && found.rounds.len() == 1;
+        let is_known = rate.trials == 0 && is_alone;
         let again = if is_known {
             Some(finding.clone())
         } else {
@@ -46,9 +57,11 @@ pub(crate) fn reduce(finding: &Finding, is_required: bool) -> Finding {
         };
         rate.trials += 1;
         rate.failures += u64::from(again.is_some());
-        best = again.filter(|_| rate.failures == 1).unwrap_or(best);
+        example = example.or(again.filter(is_example));
     }
-    if rate.failures == 0 {
+    if let Some(example) = example {
+        best = example;
+    } else {
         // Another round has caused it, or it needs what earlier ones have left behind. Only the whole trial is known to fail.
         best.attempt.rounds.extend(finding.later.clone());
         let others = finding.later.iter().chain(found.rounds.iter().rev().nth(1));
@@ -59,7 +72,7 @@ pub(crate) fn reduce(finding: &Finding, is_required: bool) -> Finding {
         best = alone
             .chain(longer)
             .filter(|_| is_required)
-            .find_map(|it| repeat(it, false))
+            .find_map(|attempt| repeat(attempt, false).filter(is_example))
             .unwrap_or(best);
         let others = (1..least).filter_map(|it| {
             repeat(Attempt { seed: found.seed.wrapping_add(it), ..best.attempt.clone() }, true)
@@ -72,7 +85,9 @@ pub(crate) fn reduce(finding: &Finding, is_required: bool) -> Finding {
 /// Returns the finding as the rounds of another trial show it; `None` if those do not violate its claim.
 fn shown_by(finding: &Finding, attempt: &Attempt, rounds: &[Tried]) -> Option<Finding> {
     rounds.iter().find_map(|tried| {
-        let Judgement::Violated(finds) = tried.judgements.get(finding.claim?)? else { return None };
+        let Judgement::Violated(finds) = tried.judgements.get(finding.claim_in_trial?)? else {
+            return None;
+        };
         let (find, advice) = finds
             .iter()
             .find(|it| Some(&it.0.anomaly) == finding.anomaly())

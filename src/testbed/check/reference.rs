@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use retrial_checker::TrialEnd;
-use retrial_history::ProgramEvent;
+use retrial_checker::{Trial, TrialEnd, Verdict};
+use retrial_history::{ProgramEvent, TrialEvent};
 use retrial_hunt::Find;
 use retrial_plan::{EventName, Plan};
 use retrial_trial::run_observed;
+use retrial_types::SortedMap;
 
+use crate::accept::has_new_failure;
 use crate::attempt::{Attempt, Tried};
 use crate::claims::{Judgement, Symptom};
 use crate::contracts::{in_rounds, with_outputs};
@@ -15,10 +17,20 @@ use crate::error::CheckError;
 use crate::options::Options;
 use crate::outputs::silent_peers;
 use crate::points::Point;
-use crate::rounds::{Round, WITHOUT_FAULTS, plan_of};
+use crate::rounds::{Round, WARM_UP, WITHOUT_FAULTS, continued_warm_up, plan_of};
 use crate::space::Load;
 use crate::stage::{Serial, Stage};
 use crate::topology::Flows;
+
+const HELD_BACK: &str = "That was in the warm-up, and further input has made it do the work";
+
+/// What happens on the way to a reference.
+pub(crate) enum Activity<'a> {
+    /// This, which takes this many trials.
+    Doing(&'static str, u32),
+    /// This one is given up for other input. Its violations stay.
+    FallingBack(&'a Reference),
+}
 
 /// The trial without faults.
 pub(crate) struct Reference {
@@ -31,59 +43,88 @@ pub(crate) struct Reference {
     pub silent: Vec<String>,
     /// Why the input is sent as the scenario says, with one round in each trial.
     pub unpaced: Option<&'static str>,
+    /// The titles of the violations that a further trial has explained, each with the reason.
+    pub withdrawn: SortedMap<String, &'static str>,
+    /// Why no fault can be tried. It is an error unless the trial has a failure to report.
+    pub obstacle: Option<CheckError>,
 }
 
 impl Reference {
-    /// `doing` is told of each activity, with its number of trials.
-    ///
     /// # Errors
     /// Fails if the trial cannot be judged.
     pub fn of(
         plan: &Plan,
         options: &Options,
         serial: Serial,
-        doing: &mut dyn FnMut(&'static str, u32),
+        report: &mut dyn FnMut(Activity),
     ) -> Result<Reference, CheckError> {
         let is_saved =
             !plan.contract.is_empty() && plan.contract.values().all(|contract| contract.is_saved());
-        doing("making serial runs", if is_saved { 1 } else { 2 });
+        report(Activity::Doing("making serial runs", if is_saved { 1 } else { 2 }));
         let mut plan = with_outputs(plan, options)?;
         plan.run.paced = false;
-        let mut failures = Vec::new();
-        let stage = in_rounds(&plan, options, serial);
-        stage.iter().try_for_each(Stage::require_no_breach)?;
-        let in_rounds = stage.and_then(|stage| {
-            doing("running without faults", 2);
-            let mut reference = Self::run(stage, &WITHOUT_FAULTS, options)
-                .or(Err("a trial in rounds cannot be judged"))?;
-            if reference.tried.iter().any(|it| it.is_unsettled) {
-                failures.extend(reference.tried.extract_if(.., |it| it.has_begun && it.fails()));
-                return Err("the programs do not become quiescent between rounds");
+        let (first, why) = match in_rounds(&plan, options, serial) {
+            Ok(stage) => {
+                stage.require_no_breach()?;
+                report(Activity::Doing("running without faults", 2));
+                let first = Self::run(stage, &WITHOUT_FAULTS, options).ok();
+                match first {
+                    None | Some(Reference { obstacle: Some(_), .. }) => {
+                        (first, "a trial in rounds cannot be judged")
+                    }
+                    Some(first) if first.tried.iter().all(|tried| !tried.is_unsettled) => {
+                        return Ok(first);
+                    }
+                    _ => (first, "the programs do not become quiescent between rounds"),
+                }
             }
-            Ok(reference)
+            Err(why) => (None, why),
+        };
+        let first = first.map(|first| Reference {
+            tried: first.tried.into_iter().map(Tried::incidental).collect(),
+            ..first
         });
-        in_rounds.or_else(|why| {
-            doing("running without faults, with the input of the scenario", 4);
-            let mut reference = Self::run(Stage::new(&plan, options), &[Load::Trickle], options)?;
-            // The claims on single outputs come last, and may differ between the two.
-            let shared = reference.stage.claims.iter().take_while(|it| !it.is_detail()).count();
-            failures.iter_mut().for_each(|it| it.judgements.truncate(shared));
-            reference.tried.extend(failures);
-            Ok(Reference { unpaced: Some(why), ..reference })
-        })
+        first.iter().for_each(|first| report(Activity::FallingBack(first)));
+        report(Activity::Doing("running without faults, with the input of the scenario", 4));
+        let second = Self::run(Stage::new(&plan, options), &[Load::Trickle], options)
+            .and_then(|mut second| second.obstacle.take().map_or(Ok(second), Err));
+        Ok(Reference { unpaced: Some(why), ..Self::combine(first, second, options)? })
     }
 
+    /// Returns the second reference with the violations of the first or, if that alone has a result, the first.
+    fn combine(
+        first: Option<Reference>,
+        second: Result<Reference, CheckError>,
+        options: &Options,
+    ) -> Result<Reference, CheckError> {
+        let Some(first) = first else { return second };
+        let has_failed = first.tried.iter().any(|tried| has_new_failure(tried, &options.accepted));
+        match second {
+            Ok(mut second) => {
+                second.tried.extend(first.tried);
+                Ok(Reference { withdrawn: first.withdrawn, ..second })
+            }
+            Err(error) if has_failed => Ok(Reference { obstacle: Some(error), ..first }),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Fails if the trial says nothing about the programs, because they lack something that they need.
     fn run(mut stage: Stage, loads: &[Load], options: &Options) -> Result<Reference, CheckError> {
         stage.require_no_breach()?;
         let rounds: Vec<_> = loads.iter().map(|&load| Round { faults: Vec::new(), load }).collect();
         let seed = stage.plan.run.seed;
         let (trial, observations) = run_observed(&Arc::new(plan_of(&stage, &rounds, false)), seed);
-        if matches!(trial.end, TrialEnd::SetupFailed { .. } | TrialEnd::NoProgress { .. }) {
-            return Err(CheckError::Unfinished(
-                Find::of_end(&trial).expect("the trial did not finish").into(),
-            ));
-        }
-        let silent = silent_peers(&stage.plan, &observations, options)?;
+        let unfinished = || {
+            CheckError::Unfinished(Find::of_end(&trial).expect("the trial did not finish").into())
+        };
+        let mut obstacle = match trial.end {
+            TrialEnd::SetupFailed { .. } => return Err(unfinished()),
+            TrialEnd::NoProgress { .. } => Some(unfinished()),
+            _ => None,
+        };
+        let silent = silent_peers(&stage.plan, &observations, options)
+            .map_err(|error| obstacle.take().unwrap_or(error))?;
         (stage.session, stage.poll_interval) =
             (observations.longest_session, observations.longest_poll_interval);
         stage.is_partitioned = trial.history.events.iter().any(|it| {
@@ -98,10 +139,12 @@ impl Reference {
                 claim.symptom != Symptom::Hang || result.met || stage.plan.run.paced;
         }
         let attempt = Attempt { stage: Arc::new(stage), rounds, seed };
-        let tried = attempt.divide(&trial);
-        if !tried.iter().any(Tried::fails) {
-            require_verdicts(&attempt.stage, tried.last().expect("a trial has a round"))?;
+        let mut tried = attempt.divide(&trial);
+        if obstacle.is_none() && !tried.iter().any(Tried::fails) {
+            obstacle =
+                require_verdicts(&attempt.stage, tried.last().expect("a trial has a round")).err();
         }
+        let withdrawn = withdraw_waiting(&attempt, &trial, &mut tried[0]);
         let mut points: Vec<Point> = Vec::new();
         for point in tried.iter().rev().flat_map(|it| &it.points) {
             if point.kind.name != EventName::Acked && points.iter().all(|it| it.kind != point.kind)
@@ -118,8 +161,65 @@ impl Reference {
             digest: trial.digest(),
             silent,
             unpaced: None,
+            withdrawn,
+            obstacle,
         })
     }
+}
+
+/// Takes from a warm-up that has not settled the violations that only wait for input, as the result of a window does, and
+/// returns their titles. A duplicate, a wrong order and a wrong value stay, whatever follows.
+fn withdraw_waiting(
+    attempt: &Attempt,
+    trial: &Trial,
+    warm_up: &mut Tried,
+) -> SortedMap<String, &'static str> {
+    use Symptom::*;
+    let mut withdrawn = SortedMap::new();
+    if warm_up.has_begun || !warm_up.fails() {
+        return withdrawn;
+    }
+    // A standby never joins its group, so the input is never sent. The trial with other input judges that start.
+    let has_input = trial.history.events.iter().any(|event| {
+        matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. })
+            if trial.plan.steps[*step].id.as_deref() == Some(WARM_UP))
+    });
+    if has_input && outlasts_further_input(attempt, trial) {
+        return withdrawn;
+    }
+    for (claim, judgement) in attempt.stage.claims.iter().zip(&mut warm_up.judgements) {
+        let Judgement::Violated(finds) = judgement else { continue };
+        let waiting = finds.extract_if(.., |(find, _)| {
+            matches!(claim.symptom_of(&find.anomaly), Loss | Stall | Hang | Uncommitted)
+        });
+        let listed = waiting.filter(|_| has_input && claim.is_required);
+        withdrawn.extend(listed.map(|(find, _)| (claim.title(Some(&find.anomaly)), HELD_BACK)));
+        if finds.is_empty() {
+            *judgement = Judgement::Skipped;
+        }
+    }
+    withdrawn
+}
+
+/// True if the failure of a warm-up remains when the same trial gets further input.
+fn outlasts_further_input(attempt: &Attempt, warm_up: &Trial) -> bool {
+    let missing = |trial: &Trial| {
+        let results = attempt.stage.claims.iter().zip(&trial.expectation_results);
+        let losses = results.flat_map(|(claim, result)| match (claim.symptom, &result.verdict) {
+            (Symptom::Loss, Some(Verdict::Violated { violations })) => &violations[..],
+            _ => &[],
+        });
+        let records = losses.flat_map(|loss| &loss.records);
+        Vec::from_iter(records.map(|record| (record.partition.clone(), record.offset)))
+    };
+    let plan = continued_warm_up(&attempt.stage, &attempt.rounds);
+    let (continued, _) = run_observed(&Arc::new(plan), attempt.seed);
+    let (before, after) = (missing(warm_up), missing(&continued));
+    // The last of the further records may wait in their turn.
+    let has_moved_on = !before.is_empty()
+        && !after.is_empty()
+        && before.iter().all(|record| !after.contains(record));
+    !has_moved_on && attempt.divide(&continued).iter().any(|tried| !tried.failures().is_empty())
 }
 
 /// Fails unless the trial without faults has decided something, and has left no required claim open.

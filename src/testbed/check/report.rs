@@ -76,6 +76,17 @@ impl Outcome {
         title.unwrap_or_else(|| "the simulation failed".to_owned())
     }
 
+    /// Returns the part of a finding's title that no later trial changes. If it stands for all causes, its example may change.
+    pub fn stable_title(&self, finding: &Finding) -> String {
+        match finding.claim.zip(finding.anomaly()).filter(|_| !self.is_by_cause(finding)) {
+            Some((index, anomaly)) => {
+                let claim = &self.tallies[index].claim;
+                format!("{} {}", claim.subject, claim.violation(anomaly))
+            }
+            None => self.title(finding),
+        }
+    }
+
     /// Returns the scenario file of a finding, which fails until its cause is fixed.
     pub fn to_file(&self, finding: &Finding) -> String {
         let plan = Plan { title: self.title(finding), ..finding.plan() };
@@ -265,7 +276,24 @@ impl Outcome {
         let added = self.topics.iter().filter(|(_, is_added)| **is_added).map(|(name, _)| {
             format!("the scenario lacks the topic {name}, which a program asks for after a fault, so those trials have it")
         });
-        self.questions.notes().chain(added).chain(exits).chain(unused)
+        self.unreported().chain(self.questions.notes()).chain(added).chain(exits).chain(unused)
+    }
+
+    /// Says what has become of each violation that was seen, and is no finding.
+    fn unreported(&self) -> impl Iterator<Item = String> {
+        let suspected = self
+            .suspected
+            .iter()
+            .map(|title| (title, format!("not confirmed before the check was stopped: {title}")));
+        let withdrawn = self.withdrawn.iter().filter(|(title, _)| !self.suspected.contains(*title));
+        let withdrawn = withdrawn.map(|(title, why)| (title, format!("withdrawn: {title}. {why}")));
+        let is_reported = |title: &str| {
+            self.findings.iter().any(|finding| self.title(finding).starts_with(title))
+        };
+        suspected
+            .chain(withdrawn)
+            .filter(move |(title, _)| !is_reported(title))
+            .map(|(_, note)| note)
     }
 
     fn claim_report(&self, index: usize) -> report::Claim {

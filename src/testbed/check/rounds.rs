@@ -265,6 +265,9 @@ pub(crate) fn fault_id(number: usize, index: usize) -> String {
     format!("{}-{number}", ["fault", "second"][index])
 }
 
+/// The id of the step that sends the first input.
+pub(crate) const WARM_UP: &str = "warm-up";
+
 /// The id of the step that fires if nothing is left after the last round.
 pub(crate) const END: &str = "end";
 
@@ -317,7 +320,7 @@ pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan
         together(id, when(EventName::Quiescent, after), sends(stage, (records, 100)))
     };
     if plan.run.paced && sizes[0] > 0 {
-        plan.steps.extend(probe(last.insert("warm-up".to_owned()), None, sizes[0]));
+        plan.steps.extend(probe(last.insert(WARM_UP.to_owned()), None, sizes[0]));
     }
     for (number, round) in (1..).zip(rounds) {
         plan.steps.extend(round.steps(stage, number, sizes[number], last.as_deref()));
@@ -360,6 +363,19 @@ pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan
             Some(Span(plan.idle_timeout().max(GIVES_UP_WITHIN + HURRIED_TIMEOUT)));
     }
     plan
+}
+
+/// Returns the plan of a trial in which further input follows the warm-up, whether or not that has settled.
+pub(crate) fn continued_warm_up(stage: &Stage, rounds: &[Round]) -> Plan {
+    const REST: &str = "rest";
+    let warm_up = sizes(stage, rounds)[0];
+    let later = Trigger::After { step: WARM_UP.to_owned(), wait: STORY_GAP };
+    let steps = [
+        together(WARM_UP, when(EventName::Quiescent, None), sends(stage, (warm_up, 100))),
+        together(REST, later, sends(stage, (RECORDS - warm_up, 100))),
+        vec![step(Some(END), when(EventName::Quiescent, Some(REST)), Action::Note)],
+    ];
+    Plan { steps: steps.concat(), ..plan_of(stage, rounds, false) }
 }
 
 /// Divides rounds into packs that fit into one trial each, keeping their order as far as possible. `is_first` says

@@ -1,6 +1,7 @@
 //! Runs a check: the reference, the short faults, the long ones, the likeliest pairs, and then random rounds.
 //!
-//! The result depends on neither the number of threads nor the order in which trials finish.
+//! The result depends on neither the number of threads nor the order in which trials finish, unless the search ends early.
+//! The trials that are under way then still count.
 
 use std::{ops::ControlFlow, sync::Arc};
 
@@ -8,17 +9,19 @@ use retrial_env::Lock;
 use retrial_hunt::Anomaly;
 use retrial_plan::Plan;
 use retrial_trial::sweep;
-use retrial_types::{SortedMap, SortedSet};
+use retrial_types::SortedSet;
 
 use crate::accept::has_new_failure;
 use crate::attempt::{Attempt, Tried};
 use crate::contracts::is_confirmed;
 use crate::error::CheckError;
+use crate::ledger::{Batch, Ledger};
 use crate::options::Options;
-use crate::outcome::Outcome;
+use crate::outcome::{Finding, Outcome};
 use crate::planning::{Corpus, early_commits, pairs, singles, with_new_writes};
+use crate::points::Point;
 use crate::reduce::reduce;
-use crate::reference::Reference;
+use crate::reference::{Activity, Reference};
 use crate::rounds::{Round, Setting, packs};
 use crate::space::{Fault, Load};
 use crate::stage::{Serial, Stage};
@@ -26,12 +29,14 @@ use crate::stage::{Serial, Stage};
 /// The random rounds that are generated before the corpus learns from them.
 const GENERATION: usize = 96;
 
+const BY_BRIEF_RUNS: &str = "Only the contract from the brief serial runs has shown that";
+
 /// What a check is doing. Its caller may end each of these activities.
 #[derive(Clone, Copy, Debug)]
 pub enum Progress<'p> {
     /// It has these results so far. Their order depends on the threads, and their findings may not be reduced yet.
     Results(&'p Outcome),
-    /// Those are void, and it begins again with longer serial runs.
+    /// It begins again with longer serial runs, by which it first judges the trials of those findings.
     Restarting,
     /// It does this, which takes about this many trials of one member without faults.
     Doing(&'static str, u32),
@@ -53,7 +58,7 @@ pub fn check(
     options: &Options,
     mut progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, CheckError> {
-    let mut outcome = search(plan, options, Serial::Brief, &mut progress)?;
+    let mut outcome = search(plan, options, Serial::Brief, &[], &mut progress)?;
     // A program may treat one of many records differently, or write a rare random value, and brief serial runs miss that. A
     // trial then has an output that the contract lacks, or a finding that needs many records or some seeds.
     let mut failures =
@@ -75,26 +80,74 @@ pub fn check(
         return Ok(outcome);
     }
     let _ = progress(Progress::Restarting);
-    search(plan, options, Serial::Full, &mut progress)
+    let earlier = outcome.findings.iter().map(|finding| (outcome.stable_title(finding), finding));
+    search(plan, options, Serial::Full, &Vec::from_iter(earlier), &mut progress)
 }
 
+/// `earlier` has the findings of a search with other contracts, with their titles.
 fn search(
     plan: &Plan,
     options: &Options,
     serial: Serial,
+    earlier: &[(String, &Finding)],
     mut progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, CheckError> {
+    let titles = || earlier.iter().map(|(title, _)| title.clone());
+    let suspecting = |outcome| Outcome { suspected: titles().collect(), ..outcome };
+    let unstarted = Outcome::unstarted(&plan.name, plan.run.seed, options);
     // Whether to go on is asked again after each trial.
-    let mut doing = |what, trials| _ = progress(Progress::Doing(what, trials));
-    let reference = match Reference::of(plan, options, serial, &mut doing) {
+    let _ = progress(Progress::Results(&suspecting(unstarted)));
+    let mut report = |activity: Activity| match activity {
+        Activity::Doing(what, trials) => _ = progress(Progress::Doing(what, trials)),
+        Activity::FallingBack(first) => {
+            // Shards are compared by the digest of the reference that they end with.
+            let mut outcome = Outcome { reference: None, ..Outcome::new(first, &[], options) };
+            first.tried.iter().for_each(|tried| outcome.add(tried));
+            let _ = progress(Progress::Results(&suspecting(outcome)));
+        }
+    };
+    let reference = match Reference::of(plan, options, serial, &mut report) {
         Err(CheckError::Breach { of, breach }) => {
-            return Ok(Outcome { breach: Some((of, breach)), ..Outcome::empty(plan, options) });
+            let breach = Some((of, breach));
+            return Ok(suspecting(Outcome { breach, ..Outcome::empty(plan, options) }));
         }
         reference => reference?,
     };
-    let stage = &Arc::clone(&reference.stage);
-    let all = singles(stage, &reference.points);
-    let mut outcome = Outcome::new(&reference, &all, options);
+    let (outcome, own) = select(&reference, options)?;
+    let Reference { stage, tried, points, obstacle, .. } = reference;
+    let mut search = Search {
+        stage,
+        options,
+        confirmed: tried.iter().flat_map(Tried::failures).collect(),
+        is_slow_to_settle: tried.iter().any(|tried| tried.is_unsettled && !tried.is_incidental),
+        has_ended: obstacle.is_some() || tried.iter().any(|tried| tried.bug.is_some()),
+        progress: Lock::new((progress, Progress::Planned(0, own.len()))),
+        ledger: Lock::new(Ledger::new(outcome)),
+    };
+    search.ledger.lock().record(0, tried);
+    let mut tried = search.ledger.lock().close();
+    search.judge_again(earlier);
+    search.has_ended |= options.fails_fast && search.has_failed();
+    search.has_ended |= search.advance(0).is_break();
+    tried.extend(search.singles(own));
+    search.stage = with_found_topics(&search.stage, &tried);
+    tried.extend(search.with_all_members(with_new_writes(&search.stage, &points, &tried)));
+    tried.extend(search.pairs(&points, &tried));
+    search.update(|Ledger { closed: outcome, .. }| {
+        let why = obstacle.map(|obstacle| format!(" ({obstacle})")).unwrap_or_default();
+        let gap = search.has_ended.then(|| format!("anything after the search was stopped{why}"));
+        outcome.coverage.gaps.extend(gap);
+        (outcome.is_cut_short, outcome.is_unfinished) = (search.has_ended, false);
+    });
+    search.at_random(&tried);
+    search.reduce();
+    Ok(search.ledger.into_inner().outcome())
+}
+
+/// Returns the results before the first round, and the single faults that the options select.
+fn select(reference: &Reference, options: &Options) -> Result<(Outcome, Vec<Round>), CheckError> {
+    let all = singles(&reference.stage, &reference.points);
+    let mut outcome = Outcome::new(reference, &all, options);
     let allowed = all.iter().filter(|it| it.fault().is_some_and(|it| options.allows(it)));
     let own =
         allowed.clone().skip(options.shard.index as usize).step_by(options.shard.count as usize);
@@ -114,79 +167,55 @@ fn search(
         });
     }
     outcome.selected = own.len();
-    let mut search = Search {
-        stage,
-        options,
-        confirmed: reference.tried.iter().flat_map(Tried::failures).collect(),
-        is_slow_to_settle: reference.tried.iter().any(|it| it.is_unsettled),
-        has_ended: reference.tried.iter().any(|it| {
-            it.bug.is_some() || (options.fails_fast && has_new_failure(it, &options.accepted))
-        }),
-        progress: Lock::new((progress, Progress::Planned(0, own.len()))),
-        so_far: Lock::new(Outcome { is_cut_short: true, is_unfinished: true, ..outcome.clone() }),
-    };
-    let mut tried = reference.tried;
-    search.announce(&tried);
-    search.has_ended |= search.advance(0).is_break();
-    tried.extend(search.singles(own, &mut outcome));
-    let stage = &with_found_topics(stage, &tried);
-    search.stage = stage;
-    tried.extend(search.with_all_members(with_new_writes(stage, &reference.points, &tried)));
-    let mut pairs = pairs(stage, &reference.points, &tried, options);
-    let is_aimed = options.allows(Fault::Kill)
-        && options.pairs > 0
-        && !tried.iter().any(|it| has_new_failure(it, &options.accepted));
-    if options.pairs > 0
-        && tried.iter().any(|it| it.fails() && !has_new_failure(it, &options.accepted))
-    {
-        outcome.coverage.gaps.push("second faults after an accepted finding".to_owned());
-    }
-    let mut aimed = if is_aimed { early_commits(&tried) } else { Vec::new() };
-    outcome.coverage.pairs.planned = pairs.len() + aimed.len();
-    aimed.truncate(options.pairs.div_ceil(4));
-    pairs.truncate(options.pairs - aimed.len());
-    search.so_far.lock().coverage = outcome.coverage.clone();
-    search.plan(pairs.len() + aimed.iter().map(|it| it.rounds.len()).sum::<usize>());
-    let mut second = search.run(&aimed);
-    second.retain(|it| aimed.iter().any(|own| own.round() == it.round()));
-    second.extend(search.run(&attempts(stage, pairs, false)));
-    outcome.coverage.pairs.tried = second.iter().filter(|it| it.has_fired).count();
-    outcome.coverage.missed.extend(missed_rounds(&second));
-    let mut corpus = Corpus::new(plan.run.seed.wrapping_add(options.shard.index));
-    for tried in tried.into_iter().chain(second) {
-        corpus.add(&tried, true);
-        outcome.add(&tried);
-    }
-    outcome
-        .coverage
-        .gaps
-        .extend(search.has_ended.then(|| "anything after the search was stopped".to_owned()));
-    outcome.is_cut_short = search.has_ended;
-    *search.so_far.lock() = outcome.clone();
-    search.announce(&[]);
-    search.at_random(corpus, &mut outcome);
-    search.reduce(&mut outcome);
-    Ok(outcome)
+    Ok((outcome, own))
 }
 
+/// A required claim that did not hold, as [`Tried::failures`] lists it.
+type Failure = (usize, Option<Anomaly>);
+
 struct Search<'s, P> {
-    stage: &'s Arc<Stage>,
+    stage: Arc<Stage>,
     options: &'s Options,
     /// The failures that have lasted for a whole idle timeout. A shorter one suffices to recognise them again.
-    confirmed: SortedSet<(usize, Option<Anomaly>)>,
+    confirmed: SortedSet<Failure>,
     /// True if even a trial without faults waits for its idle timeout.
     is_slow_to_settle: bool,
     has_ended: bool,
     progress: Lock<(P, Progress<'static>)>,
-    /// The results in the order in which the trials end.
-    so_far: Lock<Outcome>,
+    ledger: Lock<Ledger>,
 }
 
 impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
-    fn singles(&mut self, own: Vec<Round>, outcome: &mut Outcome) -> Vec<Tried> {
+    /// Repeats the trials of findings with the present contracts. Those that no longer show are withdrawn.
+    fn judge_again(&self, earlier: &[(String, &Finding)]) {
+        let titles = || earlier.iter().map(|(title, _)| title.clone());
+        let (stage, no_job) = (&self.stage, earlier.len());
+        self.update(|ledger| _ = ledger.suspected.insert(no_job, titles().collect()));
+        let run = |&(job, (_, finding)): &(usize, &(String, &Finding))| {
+            let Attempt { mut rounds, seed, .. } = finding.attempt.clone();
+            rounds.retain(|round| {
+                round.faults.iter().all(|fault| fault.steps(stage, "", None).is_some())
+            });
+            for pack in attempts(stage, rounds, false) {
+                let size = if stage.plan.run.paced { pack.rounds.len() } else { 1 };
+                for rounds in pack.rounds.chunks(size) {
+                    let attempt = Attempt { rounds: rounds.to_vec(), seed, ..pack.clone() };
+                    self.trial(job, &attempt, None, |_| true);
+                }
+            }
+        };
+        sweep(&Vec::from_iter(earlier.iter().enumerate()), self.options.threads, run, |_, ()| {});
+        self.update(|ledger| {
+            ledger.suspected.remove(&no_job);
+            ledger.closed.withdrawn.extend(titles().map(|title| (title, BY_BRIEF_RUNS)));
+            ledger.close();
+        });
+    }
+
+    fn singles(&mut self, own: Vec<Round>) -> Vec<Tried> {
         let (mut long, short): (Vec<_>, Vec<_>) = own.into_iter().partition(Round::is_long);
         let without_faults = self.confirmed.clone();
-        let mut tried = self.run(&attempts(self.stage, short, true));
+        let mut tried = self.run(Batch::Singles, &attempts(&self.stage, short, true));
         let implied = long.extract_if(.., |long| {
             let failed = tried.iter().filter(|it| {
                 // Only a failure of the check makes the long form needless: it may hide another behind an accepted one.
@@ -197,7 +226,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
                 .flat_map(|it| &it.round().faults)
                 .any(|it| (it.fault, &it.point) == (long.faults[0].fault, &long.faults[0].point))
         });
-        outcome.coverage.implied = implied.filter_map(|it| it.fault()).collect();
+        self.ledger.lock().closed.coverage.implied = implied.filter_map(|it| it.fault()).collect();
         // A point that is rare or depends on a timer gets a longer load.
         let missed = tried.iter().filter(|it| it.has_begun && !it.has_fired).map(|it| {
             let mut again = Round { load: Load::Steady, ..it.round().clone() };
@@ -206,63 +235,102 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         });
         let missed: Vec<_> = missed.collect();
         self.plan(missed.len());
-        let later = self.run(&attempts(self.stage, [missed, long].concat(), false));
-        outcome.coverage.missed = missed_rounds(&later);
+        let later =
+            self.run(Batch::Singles, &attempts(&self.stage, [missed, long].concat(), false));
+        self.ledger.lock().closed.coverage.missed = missed_rounds(&later);
         tried.extend(later);
-        for fault in tried.iter().filter(|it| it.has_fired).filter_map(|it| it.round().fault()) {
-            outcome.coverage.faults.entry(fault).or_default().tried += 1;
-        }
         tried
     }
 
     fn with_all_members(&mut self, rounds: Vec<Round>) -> Vec<Tried> {
         self.plan(rounds.len());
-        let stage = Arc::new(Stage { starts_all_members: true, ..Stage::clone(self.stage) });
-        self.run(&attempts(&stage, rounds, false))
+        let stage = Arc::new(Stage { starts_all_members: true, ..Stage::clone(&self.stage) });
+        self.run(Batch::Uncounted, &attempts(&stage, rounds, false))
     }
 
-    fn at_random(&mut self, mut corpus: Corpus, outcome: &mut Outcome) {
+    fn pairs(&mut self, points: &[Point], singles: &[Tried]) -> Vec<Tried> {
+        let options = self.options;
+        let mut pairs = pairs(&self.stage, points, singles, options);
+        let is_aimed = options.allows(Fault::Kill) && options.pairs > 0 && !self.has_failed();
+        let mut aimed = if is_aimed { early_commits(singles) } else { Vec::new() };
+        let is_accepted =
+            |tried: &Tried| tried.fails() && !has_new_failure(tried, &options.accepted);
+        self.update(|Ledger { closed: Outcome { coverage, .. }, .. }| {
+            coverage.pairs.planned = pairs.len() + aimed.len();
+            if options.pairs > 0 && singles.iter().any(is_accepted) {
+                coverage.gaps.push("second faults after an accepted finding".to_owned());
+            }
+        });
+        aimed.truncate(options.pairs.div_ceil(4));
+        pairs.truncate(options.pairs - aimed.len());
+        self.plan(pairs.len() + aimed.iter().map(|attempt| attempt.rounds.len()).sum::<usize>());
+        let mut tried = self.run(Batch::AimedPairs, &aimed);
+        tried.extend(self.run(Batch::Pairs, &attempts(&self.stage, pairs, false)));
+        self.ledger.lock().closed.coverage.missed.extend(missed_rounds(&tried));
+        tried
+    }
+
+    fn at_random(&mut self, planned: &[Tried]) {
         self.progress.lock().1 = Progress::Random(0);
         let mut seed = self.stage.plan.run.seed;
+        let mut corpus = Corpus::new(seed.wrapping_add(self.options.shard.index));
+        planned.iter().for_each(|tried| corpus.add(tried, true));
         while !self.has_ended && self.advance(0).is_continue() {
-            let mut attempts = attempts(
-                self.stage,
-                (0..GENERATION).map_while(|_| corpus.vary(self.stage, self.options)).collect(),
-                false,
-            );
+            let rounds = (0..GENERATION).map_while(|_| corpus.vary(&self.stage, self.options));
+            let mut attempts = attempts(&self.stage, rounds.collect(), false);
             for attempt in &mut attempts {
                 seed = seed.wrapping_add(1);
                 attempt.seed = seed;
             }
             self.has_ended = attempts.is_empty();
-            for tried in self.run(&attempts) {
-                outcome.coverage.random += usize::from(tried.has_fired);
-                corpus.add(&tried, false);
-                outcome.add(&tried);
-            }
+            self.run(Batch::Random, &attempts).iter().for_each(|tried| corpus.add(tried, false));
         }
     }
 
-    fn reduce(&self, outcome: &mut Outcome) {
-        self.progress.lock().1 = Progress::Reducing(0, outcome.findings.len());
-        let reduced = Lock::new(outcome.findings.clone());
-        let run = |finding: &_| {
-            self.advance(1).is_continue().then(|| reduce(finding, outcome.is_required(finding)))
-        };
-        sweep(&outcome.findings, self.options.threads, run, |index, it| {
-            let Some(finding) = it else { return };
-            reduced.lock()[index] = finding.clone();
-            *self.so_far.lock() = Outcome { findings: reduced.lock().clone(), ..outcome.clone() };
-            self.announce(&[]);
-        });
-        outcome.findings.clear();
-        reduced.into_inner().into_iter().for_each(|it| outcome.add_finding(it));
+    /// Reduces the findings, and then those that only their reduction has shown.
+    fn reduce(&self) {
+        let mut reduced = SortedSet::new();
+        loop {
+            let outcome = self.ledger.lock().outcome();
+            let new = outcome.findings.iter().enumerate().filter(|(_, finding)| {
+                reduced.insert((finding.claim, finding.accepted, outcome.stable_title(finding)))
+            });
+            let new = Vec::from_iter(new);
+            if new.is_empty() {
+                return;
+            }
+            self.progress.lock().1 = Progress::Reducing(0, new.len());
+            let run = |&(job, finding): &(usize, &Finding)| {
+                if self.advance(1).is_break() {
+                    return;
+                }
+                // A reduction sees to unknown verdicts itself.
+                let claims = 0..finding.attempt.stage.claims.len();
+                let own = finding.claim_in_trial.map(|claim| (claim, finding.anomaly().cloned()));
+                let known = Vec::from_iter(claims.map(|claim| (claim, None)).chain(own));
+                let finding = reduce(finding, &outcome, |attempt, is_hurried| {
+                    self.trial(job, attempt, is_hurried.then_some(&known), |_| true)
+                });
+                self.update(|ledger| ledger.closed.findings[job] = finding);
+            };
+            sweep(&new, self.options.threads, run, |_, ()| {});
+            self.ledger.lock().close();
+        }
+    }
+
+    fn has_failed(&self) -> bool {
+        let outcome = &self.ledger.lock().closed;
+        outcome
+            .findings
+            .iter()
+            .any(|finding| outcome.is_required(finding) && finding.find.is_some())
     }
 
     fn plan(&self, more: usize) {
         if let Progress::Planned(_, planned) = &mut self.progress.lock().1 {
             *planned += more;
         }
+        let _ = self.advance(0);
     }
 
     fn advance(&self, more: usize) -> ControlFlow<()> {
@@ -275,83 +343,94 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         report(*progress)
     }
 
-    /// Reports the results so far, with these rounds.
-    fn announce(&self, rounds: &[Tried]) {
-        let (mut so_far, (report, progress)) = (self.so_far.lock(), &mut *self.progress.lock());
-        for tried in rounds {
-            let coverage = &mut so_far.coverage;
-            match (tried.round().fault().filter(|_| tried.has_fired), &progress) {
-                (None, _) => {}
-                (_, Progress::Random(_)) => coverage.random += 1,
-                _ if tried.round().faults.len() > 1 => coverage.pairs.tried += 1,
-                // A pair may repeat the single faults that came before it.
-                (Some(fault), _) => {
-                    let share = coverage.faults.entry(fault).or_default();
-                    share.tried = share.planned.min(share.tried + 1);
-                }
-            }
-            so_far.add(tried);
-        }
+    /// Changes the ledger, and reports the results so far.
+    fn update(&self, change: impl FnOnce(&mut Ledger)) {
+        let mut ledger = self.ledger.lock();
+        change(&mut ledger);
         // The next `advance` asks again whether to go on.
-        let _ = report(Progress::Results(&so_far));
+        let _ = (self.progress.lock().0)(Progress::Results(&ledger.outcome()));
     }
 
-    /// Returns the results of all rounds or, if the search ends early, of the first ones.
-    fn run(&mut self, packs: &[Attempt]) -> Vec<Tried> {
-        let numbered: Vec<_> = packs.iter().enumerate().filter(|_| !self.has_ended).collect();
-        let (results, last) = (Lock::new(SortedMap::new()), Lock::new(usize::MAX));
-        let run = |&(index, pack): &(usize, &Attempt)| {
-            if index <= *last.lock() {
-                let mut tried = Vec::new();
-                if self.run_pack(pack, &mut tried).is_break() {
+    /// Runs a trial and records its rounds. Every trial of a search goes through here, so no caller can drop a result.
+    ///
+    /// With `known`, it is hurried, and repeated with the whole idle timeout if it ends in a failure that is neither among those
+    /// nor confirmed.
+    fn trial(
+        &self,
+        job: usize,
+        attempt: &Attempt,
+        known: Option<&[Failure]>,
+        is_incidental: impl Fn(&Tried) -> bool,
+    ) -> Vec<Tried> {
+        let mut rounds = attempt.run(known.is_some());
+        let unsettled = rounds.iter().filter(|tried| tried.is_unsettled).flat_map(Tried::failures);
+        let new = unsettled.filter(|failure| {
+            known.is_some_and(|known| !known.contains(failure) && !self.confirmed.contains(failure))
+        });
+        let claims = &attempt.stage.claims;
+        let titles =
+            Vec::from_iter(new.map(|(claim, anomaly)| claims[claim].title(anomaly.as_ref())));
+        if !titles.is_empty() {
+            self.update(|ledger| {
+                let settled = rounds.drain(..).filter(|tried| !tried.is_unsettled);
+                ledger.record(job, settled.map(Tried::incidental));
+                ledger.suspected.insert(job, titles);
+            });
+            rounds = attempt.run(false);
+        }
+        self.update(|ledger| {
+            let marked =
+                |tried: Tried| if is_incidental(&tried) { tried.incidental() } else { tried };
+            ledger.record(job, rounds.iter().cloned().map(marked));
+            ledger.suspected.remove(&job);
+        });
+        rounds
+    }
+
+    /// Returns the results of all rounds or, if the search ends early, of those that have run.
+    fn run(&mut self, batch: Batch, packs: &[Attempt]) -> Vec<Tried> {
+        self.ledger.lock().batch = batch;
+        let jobs: Vec<_> = packs.iter().enumerate().filter(|_| !self.has_ended).collect();
+        // The packs before this one go on, so that the first failure is the same for any number of threads.
+        let last = Lock::new(usize::MAX);
+        let run = |&(job, pack): &(usize, &Attempt)| {
+            let mut done = Vec::new();
+            while done.len() < pack.rounds.len() && job < *last.lock() {
+                if self.continue_pack(batch, job, pack, &mut done).is_break() {
                     let mut last = last.lock();
-                    *last = index.min(*last);
+                    *last = job.min(*last);
                 }
-                results.lock().insert(index, tried);
             }
         };
-        sweep(&numbered, self.options.threads, run, |_, ()| {});
-        let last = last.into_inner();
-        self.has_ended |= last != usize::MAX;
-        // Only a failure ends the search at the same pack for any number of threads.
-        let kept =
-            results.into_inner().into_iter().filter(|it| it.0 <= last || !self.options.fails_fast);
-        let tried: Vec<_> = kept.flat_map(|it| it.1).collect();
+        sweep(&jobs, self.options.threads, run, |_, ()| {});
+        self.has_ended |= last.into_inner() != usize::MAX;
+        let tried = self.ledger.lock().close();
         self.confirmed.extend(tried.iter().flat_map(Tried::failures));
         tried
     }
 
-    /// Runs the rounds of a pack. Those after one that does not settle get a new trial.
-    fn run_pack(&self, pack: &Attempt, all: &mut Vec<Tried>) -> ControlFlow<()> {
-        while let Some(rest) = pack.rounds.get(all.len()..).filter(|it| !it.is_empty()) {
-            let rounds = if self.stage.plan.run.paced { rest } else { &rest[..1] };
-            let attempt = Attempt { rounds: rounds.to_vec(), ..pack.clone() };
-            let confirmed: Vec<_> = all
-                .iter()
-                .flat_map(Tried::failures)
-                .chain(self.confirmed.iter().cloned())
-                .collect();
-            let is_hurried = self.is_slow_to_settle
-                || !confirmed.is_empty()
-                || rest[0].setting() == Setting::Irregular;
-            let mut tried = attempt.run(is_hurried);
-            if is_hurried
-                && tried.iter().any(|it| {
-                    it.is_unsettled && it.failures().iter().any(|it| !confirmed.contains(it))
-                })
-            {
-                tried = attempt.run(false);
-            }
-            let failure = tried.iter().position(|it| {
-                self.options.fails_fast && has_new_failure(it, &self.options.accepted)
-            });
-            tried.truncate(failure.map_or(usize::MAX, |it| it + 1));
-            self.announce(&tried);
-            let flow = self.advance(tried.len());
-            all.extend(tried);
-            failure.map_or(flow, |_| ControlFlow::Break(()))?;
-        }
-        ControlFlow::Continue(())
+    /// Runs a trial with the rounds of a pack that are not done. It ends at one that does not settle.
+    fn continue_pack(
+        &self,
+        batch: Batch,
+        job: usize,
+        pack: &Attempt,
+        done: &mut Vec<Tried>,
+    ) -> ControlFlow<()> {
+        let rest = &pack.rounds[done.len()..];
+        let rounds = if self.stage.plan.run.paced { rest } else { &rest[..1] };
+        let attempt = Attempt { rounds: rounds.to_vec(), ..pack.clone() };
+        let known: Vec<_> = done.iter().flat_map(Tried::failures).collect();
+        let is_hurried = self.is_slow_to_settle
+            || !known.is_empty()
+            || !self.confirmed.is_empty()
+            || rest[0].setting() == Setting::Irregular;
+        let is_past = |tried: &Tried| batch == Batch::AimedPairs && tried.round() != pack.round();
+        let tried = self.trial(job, &attempt, is_hurried.then_some(&known), is_past);
+        let has_failed = tried.iter().any(|tried| has_new_failure(tried, &self.options.accepted));
+        let flow = self.advance(tried.len());
+        done.extend(tried);
+        if has_failed && self.options.fails_fast { ControlFlow::Break(()) } else { flow }
     }
 }
 

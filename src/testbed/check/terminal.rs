@@ -25,13 +25,6 @@ pub fn text(report: &CheckReport, layout: &Layout, is_verbose: bool) -> String {
     layout.finish(screen.text)
 }
 
-/// Returns one finding as [`text`] shows it.
-pub fn finding_text(finding: &Finding, layout: &Layout) -> String {
-    let mut screen = Screen { text: String::new(), width: layout.width };
-    screen.finding(finding);
-    layout.finish(screen.text)
-}
-
 fn mark(status: Status, severity: Option<Severity>) -> (char, Tone) {
     let tone = if severity == Some(Severity::Failure) { Tone::Bad } else { Tone::Warning };
     match status {

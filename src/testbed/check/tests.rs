@@ -2,6 +2,7 @@
 
 use std::{ops::ControlFlow, sync::Arc};
 
+use proptest::{prelude::*, sample::select};
 use retrial_harness::report::{Conclusion, Severity, Status, Symptom};
 use retrial_hunt::Shard;
 use retrial_plan::Plan;
@@ -9,6 +10,8 @@ use retrial_report::{Charset, Layout};
 use retrial_scenario::{Scenario, to_toml};
 use retrial_trial::run_trial;
 
+use crate::accept::Occurrence;
+use crate::attempt::JUDGED;
 use crate::planning::singles;
 use crate::points::Point;
 use crate::reference::Reference;
@@ -90,6 +93,112 @@ fn text(outcome: &Outcome) -> String {
 
 fn commits_first() -> Arc<Plan> {
     plan(&COMMITS_LAST.replace(r#""process", "commit""#, r#""commit", "process""#))
+}
+
+/// Requires that the later results have each finding of the earlier ones, and a better verdict on no claim.
+fn assert_keeps(earlier: &Outcome, later: &Outcome) {
+    for finding in &earlier.findings {
+        let title = earlier.title(finding);
+        let is_kept = later.findings.iter().any(|kept| {
+            (later.title(kept), later.severity(kept)) == (title.clone(), earlier.severity(finding))
+                && finding.occurrences.iter().all(|seen| kept.occurrences.contains(seen))
+        });
+        assert!(is_kept, "{title} was announced:\n{}", text(later));
+    }
+    let [before, after] = [earlier, later].map(|outcome| outcome.coverage.singles().tried);
+    assert!(after >= before, "a count of {before} faults was announced:\n{}", text(later));
+    for claim in 0..earlier.tallies.len() {
+        assert!(later.status_of(claim) >= earlier.status_of(claim), "{}", text(later));
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 16, max_shrink_iters: 12, ..ProptestConfig::default() })]
+
+    /// A signal or a budget makes any results so far the summary, so each of those has to keep the ones before it.
+    #[test]
+    fn nothing_that_was_seen_is_dropped(
+        group in select(vec![
+            COMMITS_LAST,
+            "app.loop = ['poll', 'commit', 'process']\nconfig.enable.auto.commit = false",
+            "client = 'librdkafka'\napp.loop = ['poll', 'process']",
+        ]),
+        (seed, threads, work) in (0..1000_u64, 2..=4_usize, 100..900),
+        // The whole space has parallel trials to end. One round leaves most for its reduction to see.
+        round in prop::option::weighted(0.7, 0..4_u64),
+        budget in prop_oneof![1 => 3..20_usize, 3 => Just(usize::MAX)],
+    ) {
+        let mut plan = Plan::clone(&plan(group));
+        (plan.name, plan.run.seed) = ("generated".into(), seed);
+        plan.groups["billing"].app.process = format!("50ms..{work}ms").parse().unwrap();
+        let options = match round {
+            Some(index) => Options { shard: Shard { index, count: 99 }, ..only(&[Fault::Kill]) },
+            None => Options { fails_fast: true, ..options() },
+        };
+        let mut all = Vec::new();
+        let watch = |progress: Progress| {
+            if let Progress::Results(so_far) = progress {
+                all.push(so_far.clone());
+            }
+            if all.len() < budget { planned(progress) } else { ControlFlow::Break(()) }
+        };
+        let options = Options { required: vec![Semantics::ExactlyOnce], pairs: 0, threads, ..options };
+        let summary = check(&plan, &options, watch).unwrap();
+        let judged = std::mem::take(&mut *JUDGED.lock().unwrap());
+        all.push(summary.clone());
+        all.windows(2).for_each(|pair| assert_keeps(&pair[0], &pair[1]));
+        // A hurried trial that does not settle is repeated, and only then has a verdict.
+        let own = judged.iter().filter(|tried| {
+            tried.attempt.stage.plan.name == plan.name && !tried.is_unsettled
+        });
+        for tried in own {
+            for (claim, seen) in Occurrence::all(tried) {
+                let mut findings = summary.findings.iter();
+                let is_kept = findings.any(|finding| finding.occurrences.contains(&seen));
+                let is_violation = tried.judgements[claim].status() == Status::Violated;
+                prop_assert!(is_kept || !is_violation, "{seen:?} was seen:\n{}", text(&summary));
+            }
+        }
+        for finding in summary.findings.iter().filter(|finding| finding.find.is_some()) {
+            let written = load(&summary.to_file(finding));
+            prop_assert!(!run_trial(&written, None, written.run.seed).passed());
+        }
+    }
+}
+
+#[test]
+fn a_loss_that_only_a_reduction_sees_is_a_finding() {
+    // Without keys, the partition gets the record that is skipped only on some seeds.
+    let skips = format!("{COMMITS_LAST}\napp.fails-on = ['orders-0@10']\napp.on-error = 'skip'");
+    let mut plan = Plan::clone(&plan(&skips));
+    plan.producers["shop"].key = None;
+    let required = vec![Semantics::ExactlyOnce];
+    let options = Options { required, fails_fast: true, threads: 1, ..only(&[Fault::Kill]) };
+    let has_loss = |outcome: &Outcome| text(outcome).contains("✗ billing loses work");
+    let is_found_late = |seed| {
+        plan.run.seed = seed;
+        let (mut is_reducing, mut is_found_early) = (false, false);
+        let watch = |progress: Progress| {
+            match progress {
+                Progress::Reducing(..) => is_reducing = true,
+                Progress::Results(so_far) if !is_reducing => is_found_early = has_loss(so_far),
+                _ => {}
+            }
+            planned(progress)
+        };
+        has_loss(&check(&plan, &options, watch).unwrap()) && !is_found_early
+    };
+    assert!((1..=20).any(is_found_late));
+}
+
+#[test]
+fn the_merged_headline_has_the_failure_of_an_interrupted_shard() {
+    let outcome = checked(&commits_first(), &Options { fails_fast: true, ..only(&[Fault::Kill]) });
+    let mut report = outcome.report(true);
+    let (check, reference) = Default::default();
+    report.shard = Some(retrial_harness::report::Shard { index: 0, count: 1, check, reference });
+    let merged = crate::merge(vec![(String::new(), report)]).unwrap();
+    assert!(merged.headline.contains("billing loses work"), "{}", merged.headline);
 }
 
 #[test]
@@ -367,7 +476,7 @@ fn every_fault_at_every_point_is_a_valid_scenario_even_among_namesakes() {
     let text = to_toml(&plan(TRANSACTIONAL));
     for text in [text.replace("orders", "billing").replace("invoices", "shop"), text] {
         let Reference { stage, points, .. } =
-            Reference::of(&load(&text), &options(), Serial::Brief, &mut |_, _| {}).unwrap();
+            Reference::of(&load(&text), &options(), Serial::Brief, &mut |_| {}).unwrap();
         let rounds = singles(&stage, &points);
         for round in rounds.chunks(1) {
             let faulty = plan_of(&stage, round, false);
