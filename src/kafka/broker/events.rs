@@ -12,6 +12,16 @@ pub trait Observer: Send + Sync {
     /// Receives an event as it happens.
     fn observe(&self, event: Event);
 
+    /// Receives an `Appended` event. `stored` copies its batch as the log has it.
+    fn observe_append(
+        &self,
+        partition: &TopicPartition,
+        change: LogChange,
+        _stored: &dyn Fn() -> Bytes,
+    ) {
+        self.observe(change.of(partition.clone()));
+    }
+
     /// Receives the events derived from the committed metadata record at this offset. Every node replays every record,
     /// so an observer of several nodes sees each offset more than once.
     fn observe_metadata(&self, _offset: Offset, events: Vec<Event>) {

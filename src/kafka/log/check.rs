@@ -49,6 +49,11 @@ impl CheckedBatch {
         &self.header
     }
 
+    /// Returns the encoded batch, without its base offset and leader epoch.
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
     /// Returns the transaction marker, if the batch is one.
     pub fn marker(&self) -> Option<EndTransactionMarker> {
         self.marker

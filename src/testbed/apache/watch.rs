@@ -94,7 +94,7 @@ pub struct Stderr {
 
 impl NodeObserver {
     fn record(&self, event: Event) {
-        self.machines.record(&self.node, None, event);
+        self.machines.record_of_broker(&self.node, event);
     }
 
     /// Records the contents of the node's logs after a restart.
@@ -274,19 +274,21 @@ impl NodeObserver {
             let records = u32::try_from(header.next_offset().0 - base_offset.0).unwrap_or_default();
             let epoch = header.leader_epoch.0;
             let checksum = header.crc;
-            let change = match is_own {
-                true => LogChange::Appended {
-                    base_offset,
-                    records,
-                    epoch,
-                    checksum,
-                    producer_id: header.producer_id.0,
-                    base_sequence: header.base_sequence.0,
-                    transaction: header.attributes.is_transactional().then(|| part_of(&batch)),
-                },
-                false => LogChange::Replicated { base_offset, records, epoch, checksum },
+            if !is_own {
+                let change = LogChange::Replicated { base_offset, records, epoch, checksum };
+                self.record(change.of(partition.clone()));
+                continue;
+            }
+            let change = LogChange::Appended {
+                base_offset,
+                records,
+                epoch,
+                checksum,
+                producer_id: header.producer_id.0,
+                base_sequence: header.base_sequence.0,
+                transaction: header.attributes.is_transactional().then(|| part_of(&batch)),
             };
-            self.record(change.of(partition.clone()));
+            self.machines.record_append(&self.node, partition, change, &|| batch.bytes.clone());
         }
         self.with(partition, |seen| seen.end = end);
         if is_metadata(partition) {

@@ -345,7 +345,7 @@ impl<'t> Judge<'t> {
         let groups = model.history.setup.with_additional(of);
         let seen = groups.flat_map(|group| model.consumption.seen_by(group));
         let mut records = seen.filter_map(|seen| seen.entry.record.as_ref());
-        records.any(|record| model.waived.iter().any(|(_, waived)| *waived == record))
+        records.any(|record| model.waived.iter().any(|(_, waived, _)| *waived == record))
     }
 
     /// True if the claim is about this kind of round.

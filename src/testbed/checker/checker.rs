@@ -1,12 +1,12 @@
 //! Produces the verdict of a guarantee: `retrial-guarantees` decides it, and diagnosis then describes the violations.
 
 use retrial_diagnosis::{explain, with_root_cause};
-use retrial_guarantees::{Status, Unknown};
+use retrial_guarantees::{Exclusion, Status, Unknown};
 use retrial_history::{EventId, EventKind, FaultKind, History, Loss, MachineEvent, ProgramEvent};
 use retrial_invariants::{Invariant, Invariants, Violation, above_high_watermark};
 use retrial_model::{METADATA_TOPIC, Model};
 use retrial_plan::{Exemption, Guarantee, Reference, Subject};
-use retrial_types::SortedMap;
+use retrial_types::{SortedMap, TopicPartition};
 
 use crate::faults::FaultModel;
 use crate::verdict::{
@@ -28,6 +28,7 @@ struct Described<'a> {
     status: Status<'a>,
     checked: u64,
     excluded: SortedMap<Exemption, u64>,
+    exclusions: Vec<Exclusion>,
     violations: Vec<Violation>,
 }
 
@@ -61,7 +62,8 @@ impl<'a> Checker<'a> {
                 status: check.status(),
                 checked: check.checked,
                 violations: explain(model, invariants, of, check.anomalies()),
-                excluded: check.excluded,
+                excluded: counted(check.excluded.iter().map(|exclusion| exclusion.exemption)),
+                exclusions: check.excluded,
             },
             None => self.view_of_invariants(guarantee, of),
         };
@@ -72,7 +74,7 @@ impl<'a> Checker<'a> {
             described.violations.push(with_root_cause(model, invariants, of, early));
         }
         let is_caller = model.history.setup.callers.contains_key(of);
-        let Described { status, checked, excluded, violations } = described;
+        let Described { status, checked, excluded, exclusions, violations } = described;
         assert_eq!(status == Status::Violated, !violations.is_empty(), "each anomaly is described");
         match status {
             Status::Violated => {
@@ -94,6 +96,7 @@ impl<'a> Checker<'a> {
                 unit: if is_caller { "request" } else { subject_matter(guarantee).0 },
                 under: FaultModel::of(model, guarantee, of),
                 excluded,
+                exclusions,
                 caveat: self.caveat(guarantee, of),
             },
         }
@@ -146,9 +149,12 @@ impl<'a> Checker<'a> {
     fn view_of_invariants(&self, guarantee: Guarantee, of: &str) -> Described<'_> {
         use Invariant::*;
         let Checker { model, invariants } = self;
+        let is_of = |partition: &TopicPartition, of: &str| {
+            Reference::parse(of).as_kind(Subject::Cluster) == Some(CLUSTER)
+                || Model::matches_partition(partition, of)
+        };
         let select = |wanted: &[Invariant], of: &str| {
-            let is_all = Reference::parse(of).as_kind(Subject::Cluster) == Some(CLUSTER);
-            invariants.replicas.select(wanted, |it| is_all || Model::matches_partition(it, of))
+            invariants.replicas.select(wanted, |partition| is_of(partition, of))
         };
         let mut excluded = SortedMap::new();
         let mut open = model.leaderless(of).map(Unknown::Leaderless);
@@ -170,6 +176,7 @@ impl<'a> Checker<'a> {
             ),
             _ => {
                 open = open.or(model.missing_final_state().map(Unknown::NoEnd));
+                excluded = counted(invariants.replicas.unhealed(|partition| is_of(partition, of)));
                 let healed = if model.missing_final_state().is_none() {
                     select(&[Heals], of)
                 } else {
@@ -195,8 +202,20 @@ impl<'a> Checker<'a> {
             Guarantee::ProtocolConformance => violation,
             _ => with_root_cause(model, invariants, of, violation),
         });
-        Described { status, checked, excluded, violations: violations.collect() }
+        Described {
+            status,
+            checked,
+            excluded,
+            exclusions: Vec::new(),
+            violations: violations.collect(),
+        }
     }
+}
+
+fn counted(uses: impl Iterator<Item = Exemption>) -> SortedMap<Exemption, u64> {
+    let mut counts = SortedMap::new();
+    uses.for_each(|exemption| *counts.entry(exemption).or_default() += 1);
+    counts
 }
 
 /// Adds the kill to the evidence of missing work, which it may only have hidden.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_guarantees::Unknown;
+use retrial_guarantees::{Exclusion, Unknown};
 use retrial_history::{ProgramEvent, TrialEvent, cut_off_reason};
 use retrial_invariants::{Violation, ranges};
 use retrial_model::{HiddenWork, MissingFinalState};
@@ -24,6 +24,8 @@ pub enum Verdict {
         under: FaultModel,
         /// The number of excluded items, by exemption.
         excluded: SortedMap<Exemption, u64>,
+        /// The record and the event of each. Empty for the guarantees about the cluster's internal state.
+        exclusions: Vec<Exclusion>,
         /// A limit of the observation on which the verdict rests.
         caveat: Option<&'static str>,
     },
@@ -75,10 +77,11 @@ impl Verdict {
                 violations.extend(more)
             }
             (
-                Verdict::Holds { examined, excluded, .. },
-                Verdict::Holds { examined: more, excluded: others, .. },
+                Verdict::Holds { examined, excluded, exclusions, .. },
+                Verdict::Holds { examined: more, excluded: others, exclusions: further, .. },
             ) => {
                 *examined += more;
+                exclusions.extend(further);
                 for (exemption, count) in others {
                     *excluded.entry(exemption).or_default() += count;
                 }
@@ -92,7 +95,7 @@ impl Verdict {
     /// `unknown: ...`.
     pub(crate) fn describe(&self) -> String {
         match self {
-            Verdict::Holds { examined, unit, under, excluded, caveat } => {
+            Verdict::Holds { examined, unit, under, excluded, caveat, .. } => {
                 let plural = if *examined == 1 { "" } else { "s" };
                 let basis = format!("holds: {examined} {unit}{plural} checked {under}");
                 let parts = [basis].into_iter().chain(describe_excluded(excluded));

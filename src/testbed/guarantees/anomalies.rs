@@ -5,7 +5,7 @@
 use retrial_history::{Delivery, Deviation, Event, EventId, Failure, RecordId};
 use retrial_model::{
     Acked, Commit, Entry, Join, OffsetWrite, Ownership, RecordLock, Request, SeenRecord,
-    Transaction,
+    StoredRecord, Transaction,
 };
 use retrial_types::{Offset, TopicPartition};
 
@@ -31,11 +31,11 @@ impl Measure {
     }
 }
 
-/// The final state of an acknowledged record.
+/// Whether a group could have read a record that it must process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Survival {
-    /// It is in the final log.
-    InLog,
+    /// It is in the final log, or was compacted only after the group had come to it.
+    Available,
     /// Retention, compaction or an operator deleted it at this event.
     Deleted(EventId),
     /// Kafka lost it, or aborted it although the producer's commit had succeeded.
@@ -46,6 +46,7 @@ pub enum Survival {
 #[derive(Clone, Copy, Debug)]
 pub struct Required<'a> {
     pub acked: &'a Acked<'a>,
+    pub stored: &'a StoredRecord<'a>,
     pub survival: Survival,
 }
 
@@ -59,7 +60,7 @@ impl Required<'_> {
     }
 }
 
-/// A record and its location in a final log.
+/// A record and the location at which a poll returned it.
 #[derive(Clone, Copy, Debug)]
 pub struct Logged<'a> {
     pub place: Place<'a>,
@@ -102,8 +103,8 @@ anomalies! {
     OutputsSplit { key: Option<&'a str>, outputs: [(&'a TopicPartition, EventId); 2] }
     /// One piece of work was completed from two copies. Each copy comes with the event that completed it.
     CopyRepeated { measure: Measure, copies: [(SeenRecord<'a>, EventId); 2] }
-    /// A commit covers these offsets, whose records were not finished.
-    CommitAhead { partition: &'a TopicPartition, commit: Commit<'a>, offsets: Vec<Offset> }
+    /// A commit covers these records, which were not finished.
+    CommitAhead { partition: &'a TopicPartition, commit: Commit<'a>, records: Vec<&'a StoredRecord<'a>> }
     /// A record was first completed after a later record. Each comes with the event that completed it.
     DoneOutOfOrder { late: (SeenRecord<'a>, EventId), overtaking: (SeenRecord<'a>, EventId) }
     /// A poll returned a record after one that was sent later.
@@ -118,8 +119,8 @@ anomalies! {
     StayedPast { record: Required<'a>, position: &'a Event }
     /// Two different records were observed at one offset, each at its event.
     OffsetReused { place: Place<'a>, first: (&'a RecordId, EventId), second: (&'a RecordId, EventId) }
-    /// A poll returned a record, and a later event showed another one at its offset, or none.
-    ReadVanished { read: Logged<'a>, poll: &'a Event, now: (Option<&'a RecordId>, EventId) }
+    /// A poll returned a record that existed at `since`, and a later event showed another one at its offset, or none.
+    ReadVanished { read: Logged<'a>, since: EventId, poll: &'a Event, now: (Option<&'a RecordId>, EventId) }
     /// A coordinator accepted offsets from a client that is not a member.
     ForeignCommit { write: &'a OffsetWrite<'a> }
     /// An accepted commit was later not in effect: when a member started, or at the end of the trial.
@@ -147,13 +148,13 @@ anomalies! {
     /// An acknowledged record was deleted earlier than retention or a `DeleteRecords` request allows.
     DeletedEarly { acked: &'a Acked<'a> }
     /// A record is in the logs twice.
-    DuplicateAppend { first: Logged<'a>, again: Logged<'a> }
+    DuplicateAppend { first: &'a StoredRecord<'a>, again: &'a StoredRecord<'a> }
     /// A record was appended after one that was sent later.
-    AppendedOutOfOrder { late: Logged<'a>, overtaking: Logged<'a> }
+    AppendedOutOfOrder { late: &'a StoredRecord<'a>, overtaking: &'a StoredRecord<'a> }
     /// An idempotent producer's record is in no log, although a later record was acknowledged before its send failed.
     SequenceGap { missing: &'a RecordId, sent: EventId, failed_at: EventId, later: &'a Acked<'a> }
     /// The records of a key are in two partitions.
-    KeySplit { key: &'a str, home: Logged<'a>, other: Logged<'a> }
+    KeySplit { key: &'a str, home: &'a StoredRecord<'a>, other: &'a StoredRecord<'a> }
     /// The send failed at this event.
     SendFailed { record: &'a RecordId, event: &'a Event, error: &'a Failure }
     /// The program ended at this event while the record was still buffered in its client.

@@ -1,9 +1,11 @@
 //! The result of checking one guarantee.
 
-use retrial_history::{Event, Question, Setup};
+use std::collections::BTreeSet;
+
+use retrial_history::{Event, EventId, Question, RecordId, Setup};
 use retrial_model::{HiddenWork, MissingFinalState, Model};
 use retrial_plan::Exemption;
-use retrial_types::{SortedMap, TopicPartition};
+use retrial_types::TopicPartition;
 
 use crate::anomalies::{Anomalies, Place};
 
@@ -56,13 +58,34 @@ pub enum Status<'a> {
     Unknown(Unknown<'a>),
 }
 
+/// One use of an exemption. A setting alone excuses nothing, so there is none without an event.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Exclusion {
+    /// The rule that applies.
+    pub exemption: Exemption,
+    /// What made it apply: the cleaning, the deletion, the seek, the end of the transaction.
+    pub event: EventId,
+    /// `None` if the excluded item is not a record.
+    pub record: Option<RecordId>,
+}
+
+impl Exclusion {
+    pub(crate) fn at(exemption: Exemption, event: EventId) -> Self {
+        Exclusion { exemption, event, record: None }
+    }
+
+    pub(crate) fn of(record: &RecordId, exemption: Exemption, event: EventId) -> Self {
+        Exclusion { exemption, event, record: Some(record.clone()) }
+    }
+}
+
 /// The result of a guarantee's function.
 #[derive(Default)]
 pub struct Check<'a> {
     /// The number of records, commits or other items that were examined.
     pub checked: u64,
-    /// The number of excluded items, by exemption.
-    pub excluded: SortedMap<Exemption, u64>,
+    /// The items that were excluded instead.
+    pub excluded: Vec<Exclusion>,
     /// None of the lists is empty.
     anomalies: Vec<Anomalies<'a>>,
     unknown: Option<Unknown<'a>>,
@@ -96,14 +119,19 @@ impl<'a> Check<'a> {
             .map_or_else(check, |reason| Check::unknown(Unknown::NoEnd(reason)))
     }
 
-    /// Counts an item as examined and returns it, or counts the exemption that excludes it.
-    pub(crate) fn examine<T>(&mut self, subject: Result<T, Exemption>) -> Option<T> {
-        self.checked += u64::from(subject.is_ok());
-        subject.inspect_err(|exemption| self.exclude(*exemption)).ok()
+    /// Begins a check of what the logs have had. If they were not read back it cannot hold, but its anomalies stand.
+    pub(crate) fn of_logs(model: &Model<'a>) -> Self {
+        Check::default().or_unknown(model.missing_final_state().map(Unknown::NoEnd))
     }
 
-    pub(crate) fn exclude(&mut self, exemption: Exemption) {
-        *self.excluded.entry(exemption).or_default() += 1;
+    /// Counts an item as examined and returns it, or counts the exemption that excludes it.
+    pub(crate) fn examine<T>(&mut self, subject: Result<T, Exclusion>) -> Option<T> {
+        self.checked += u64::from(subject.is_ok());
+        subject.map_err(|exclusion| self.exclude(exclusion)).ok()
+    }
+
+    pub(crate) fn exclude(&mut self, exclusion: Exclusion) {
+        self.excluded.push(exclusion);
     }
 
     pub(crate) fn with<T>(mut self, anomalies: Vec<T>) -> Self
@@ -130,8 +158,11 @@ impl<'a> Check<'a> {
         self
     }
 
-    /// Adds the result of a second condition on the same items. The counts remain those of the first.
-    pub(crate) fn and(mut self, other: Check<'a>) -> Self {
+    /// Adds the result of a second condition on the same items. The number of examined items remains that of the first.
+    pub(crate) fn and(mut self, mut other: Check<'a>) -> Self {
+        let known: BTreeSet<_> = self.excluded.iter().collect();
+        other.excluded.retain(|exclusion| !known.contains(exclusion));
+        self.excluded.extend(other.excluded);
         self.anomalies.extend(other.anomalies);
         self.unknown = self.unknown.or(other.unknown);
         self

@@ -6,19 +6,19 @@
 
 use std::cell::LazyCell;
 
-use retrial_history::{EventId, RecordId};
-use retrial_model::{Entry, Model, SeenRecord};
+use retrial_history::EventId;
+use retrial_model::{Entry, Model, SeenRecord, StoredRecord};
 use retrial_plan::{EffectKind, Exemption};
 
-use crate::anomalies::{CommitAhead, CopyRepeated, Measure, Repeated, Survival, Unprocessed};
-use crate::check::{Check, Unknown};
-use crate::required;
+use crate::anomalies::{CopyRepeated, Measure, Repeated, Survival, Unprocessed};
+use crate::check::{Check, Exclusion, Unknown};
+use crate::{logs::coexisted, required};
 
 fn sink(model: &Model<'_>, group: &str) -> EffectKind {
     model.history.setup.groups.get(group).map_or(EffectKind::None, |group| group.effect)
 }
 
-fn is_program(model: &Model<'_>, group: &str) -> bool {
+pub(crate) fn is_program(model: &Model<'_>, group: &str) -> bool {
     model.history.setup.groups.get(group).is_some_and(|group| group.program)
 }
 
@@ -47,8 +47,8 @@ pub(crate) fn at_least_once<'a>(
     Check::at_end(model, || all_done(model, group, measure, true, output))
 }
 
-/// `surviving-records-processed`: like `processed-at-least-once`, but also *excludes* `lost-by-kafka`. It checks only
-/// the consumers, under settings with which Kafka may lose acknowledged records.
+/// `surviving-records-processed`: like `processed-at-least-once`, but also *excludes* `lost-by-kafka`, unless the
+/// group had committed past the record before. It checks only the consumers, under settings with which Kafka may lose acknowledged records.
 pub(crate) fn surviving_records_processed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     Check::at_end(model, || all_done(model, group, Measure::Processing, false, None))
 }
@@ -66,7 +66,13 @@ fn all_done<'a>(
     let mut missing = Vec::new();
     for record in required::records(model, group) {
         let record = record.and_then(|record| match record.survival {
-            Survival::Lost if !requires_lost => Err(Exemption::LostByKafka),
+            Survival::Lost
+                if !requires_lost
+                    && !required::was_passed_before_loss(model, group, record.stored) =>
+            {
+                let loss = record.stored.fate.loss().unwrap_or(record.acked.event);
+                Err(Exclusion::of(record.acked.record, Exemption::LostByKafka, loss))
+            }
             _ => Ok(record),
         });
         let Some(record) = check.examine(record) else { continue };
@@ -85,7 +91,15 @@ fn all_done<'a>(
         let effect = first_missing(&all);
         missing.extend(effect.map(|effect| Unprocessed { record, measure, effect }));
     }
-    let (open, gone) = missing.into_iter().partition(|it| it.record.survival == Survival::InLog);
+    // The group cannot read on in a partition without a leader, which makes the verdict unknown.
+    missing.retain(|Unprocessed { record, .. }| {
+        let (partition, offset) = record.stored.place();
+        !model.is_leaderless(partition)
+            || record.survival != Survival::Available
+            || model.last_commit(group, partition) > Some(offset)
+    });
+    let (open, gone) =
+        missing.into_iter().partition(|missing| missing.record.survival == Survival::Available);
     let check = check.or_unknown(model.cut_off_input(group).map(Unknown::CutOff));
     check.with::<Unprocessed<'_>>(gone).with_unfinished(model, group, open)
 }
@@ -121,9 +135,13 @@ pub(crate) fn at_most_once<'a>(
         let twice = match measure {
             Measure::Processing if is_program(model, group) => {
                 let counted = model.repeated_effect(group, &record.entry.effects);
-                if counted.is_none() && events.len() > 1 && has_aborted_output(model, record.entry)
+                if counted.is_none()
+                    && events.len() > 1
+                    && let Some(event) = abort_of_output(model, record.entry)
                 {
-                    check.exclude(Exemption::UncommittedTransaction);
+                    let (exemption, record) =
+                        (Exemption::UncommittedTransaction, record.entry.record.clone());
+                    check.exclude(Exclusion { exemption, event, record });
                     continue;
                 }
                 events.first_chunk().copied()
@@ -137,6 +155,12 @@ pub(crate) fn at_most_once<'a>(
                 model.repeated_effect(group, &there.copied().collect::<Vec<_>>())
             }
             Measure::Effects => model.repeated_effect(group, events),
+        };
+        let twice = match measure {
+            Measure::Effects => {
+                twice.or_else(|| repeated_before_loss(model, group, output, [record.entry; 2]))
+            }
+            Measure::Processing => twice,
         };
         repeated.extend(twice.map(|done| Repeated { record, measure, done }));
     }
@@ -154,8 +178,45 @@ pub(crate) fn at_most_once<'a>(
     check.with(repeated).with(copied.collect())
 }
 
-fn has_aborted_output(model: &Model<'_>, entry: &Entry) -> bool {
-    entry.outputs.iter().any(|output| model.transactions.may_be_aborted(output))
+/// Returns the end of a transaction that has an output of the record, and was not confirmed as committed.
+fn abort_of_output(model: &Model<'_>, entry: &Entry) -> Option<EventId> {
+    let output = entry.outputs.iter().find(|output| model.transactions.may_be_aborted(output))?;
+    Some(model.transactions.of_record(output)?.last_event)
+}
+
+/// Returns the committed copies of the records that are effects of this one, each with the event of its effect.
+pub(crate) fn output_copies<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    entry: &'a Entry,
+) -> impl Iterator<Item = (&'a StoredRecord<'a>, EventId)> {
+    let outputs = entry
+        .outputs
+        .iter()
+        .filter(move |output| model.consumption.original(group, output) == *output);
+    let copies = outputs.flat_map(|output| model.stored.copies(output));
+    copies
+        .filter(|copy| copy.is_visible())
+        .filter_map(|copy| Some((copy, entry.effect_of(copy.id)?)))
+}
+
+/// Returns an effect of each entry, if they are of one kind and were in the log together before Kafka lost either.
+fn repeated_before_loss(
+    model: &Model<'_>,
+    group: &str,
+    output: Option<&str>,
+    [one, other]: [&Entry; 2],
+) -> Option<[EventId; 2]> {
+    output_copies(model, group, one).find_map(|(first, done)| {
+        let kind = model.kind_of_effect(done);
+        let (_, again) = output_copies(model, group, other).find(|(second, again)| {
+            (first.is_lost() || second.is_lost())
+                && first.place() != second.place()
+                && coexisted(first, second)
+                && model.kind_of_effect(*again) == kind
+        })?;
+        model.is_at(group, kind, output).then_some([done, again])
+    })
 }
 
 /// Returns the anomaly if the work was repeated across these two copies of a record.
@@ -176,84 +237,13 @@ fn both_done<'a>(
         .filter(|pair| pair.iter().all(|it| model.is_at(group, model.kind_of_effect(*it), output)));
     let [a, b] = match measure {
         Measure::Processing => pairs.next().filter(|_| is_forwarded)?,
-        Measure::Effects => pairs.find(|[a, b]| {
-            model.kind_of_effect(*a) == model.kind_of_effect(*b)
-                || (model.is_alternative(group, *a) && model.completes(group, second))
-                || (model.is_alternative(group, *b) && model.completes(group, first))
-        })?,
+        Measure::Effects => pairs
+            .find(|[a, b]| {
+                model.kind_of_effect(*a) == model.kind_of_effect(*b)
+                    || (model.is_alternative(group, *a) && model.completes(group, second))
+                    || (model.is_alternative(group, *b) && model.completes(group, first))
+            })
+            .or_else(|| repeated_before_loss(model, group, output, [one.entry, other.entry]))?,
     };
     Some(CopyRepeated { measure, copies: [(one, a), (other, b)] })
-}
-
-/// `no-commit-passes-unprocessed`: no commit covers a record that was not finished.
-///
-/// *Examines* each accepted commit that advances the group's offset, and within it each readable record from the
-/// group's first position on. A record is finished if a handler has finished any copy of it, or if its copy in a retry
-/// topic is acknowledged. A real program's work is not finished if all of its outputs were aborted.
-///
-/// *Excludes* `offset-reused`.
-///
-/// *Does not check* whether the record is completed later, or records that are no longer in the log.
-pub(crate) fn no_commit_passes_unprocessed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
-    let works = LazyCell::new(|| model.consumption.works(group));
-    Check::at_end(model, || {
-        let mut check = Check::default();
-        let mut ahead = Vec::new();
-        for (_, partition) in model
-            .commits
-            .keys()
-            .filter(|(name, partition)| *name == group && !model.is_second_reader(group, partition))
-        {
-            let Some(log) = model.logs.get(partition) else { continue };
-            let timeline = model.partitions.last(partition);
-            let mut from = model.first_position(group, partition, timeline).unwrap_or_default();
-            for commit in model.commits_in(group, partition, timeline) {
-                check.checked += u64::from(commit.upto > from);
-                let mut offsets = Vec::new();
-                for record in log.between(from, commit.upto) {
-                    let Some(id) = record.id.as_ref() else { continue };
-                    let own = model.consumption.entry(group, partition, record.offset, Some(id));
-                    if !model.may_read(group, partition, record.offset)
-                        || own.is_some_and(|own| is_finished(model, group, own, commit.event))
-                    {
-                        continue;
-                    }
-                    let mut copies =
-                        works.get(&model.consumption.work_of(group, id)).into_iter().flatten();
-                    if model.sent(id).is_some_and(|sent| sent >= commit.event) {
-                        check.exclude(Exemption::OffsetReused);
-                    } else if !copies
-                        .any(|copy| is_done_before(model, group, copy.entry, commit.event))
-                    {
-                        offsets.push(record.offset);
-                    }
-                }
-                ahead.extend((!offsets.is_empty()).then_some(CommitAhead {
-                    partition,
-                    commit: *commit,
-                    offsets,
-                }));
-                from = from.max(commit.upto);
-            }
-        }
-        check.with(ahead)
-    })
-}
-
-fn is_done_before(model: &Model<'_>, group: &str, entry: &Entry, commit: EventId) -> bool {
-    let is_aborted = is_program(model, group)
-        && entry.effects.is_empty()
-        && !entry.outputs.is_empty()
-        && entry.outputs.iter().all(|output| model.transactions.may_be_aborted(output));
-    !is_aborted && entry.processed.first().is_some_and(|first| *first < commit)
-}
-
-fn is_finished(model: &Model<'_>, group: &str, entry: &Entry, commit: EventId) -> bool {
-    is_done_before(model, group, entry, commit)
-        || entry.outputs.iter().any(|output| is_forwarded_before(model, group, output, commit))
-}
-
-fn is_forwarded_before(model: &Model<'_>, group: &str, output: &RecordId, commit: EventId) -> bool {
-    model.consumption.original(group, output) != output
-        && model.ack_of(output).is_some_and(|acked| acked.event < commit)
 }

@@ -6,8 +6,8 @@ use retrial_plan::Guarantee;
 
 use crate::check::{Check, Unknown};
 use crate::{
-    delivery, logs, outputs, ownership, progress, reads, shares, skips, transactions, work_order,
-    writes,
+    commits, delivery, logs, outputs, ownership, progress, reads, shares, skips, transactions,
+    work_order, writes,
 };
 
 /// Checks one guarantee for a group, reader, topic, partition or producer. Returns `None` for the guarantees that are
@@ -56,7 +56,7 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         ProcessedAtMostOnce | ProcessedAtLeastOnce | ProcessedExactlyOnce | EffectAtMostOnce
         | EffectAtLeastOnce | EffectExactlyOnce | EffectsInKeyOrder => return None,
         SurvivingRecordsProcessed => delivery::surviving_records_processed,
-        NoCommitPassesUnprocessed => delivery::no_commit_passes_unprocessed,
+        NoCommitPassesUnprocessed => commits::no_commit_passes_unprocessed,
         ProcessedInOrder => work_order::processed_in_order,
         TopicOrder => work_order::topic_order,
         MonotonicPolls => reads::monotonic_polls,

@@ -9,7 +9,8 @@
 //! | `dispatch` | the entry point, [`check()`], and the preconditions for a verdict |
 //! | `check`, `anomalies` | the result types |
 //! | `required` | which records a group must process |
-//! | `delivery` | `processed-*`, `effect-*`, `surviving-records-processed`, `no-commit-passes-unprocessed` |
+//! | `delivery` | `processed-*`, `effect-*`, `surviving-records-processed` |
+//! | `commits` | `no-commit-passes-unprocessed` |
 //! | `work_order` | `effects-in-key-order`, `processed-in-order`, `topic-order` |
 //! | `reads` | `monotonic-polls`, `offsets-agree`, `committed-reads-stable` |
 //! | `skips` | `no-skip` |
@@ -26,6 +27,7 @@
 
 mod anomalies;
 mod check;
+mod commits;
 mod delivery;
 mod dispatch;
 mod logs;
@@ -42,7 +44,7 @@ mod work_order;
 mod writes;
 
 pub use anomalies::*;
-pub use check::{Check, Status, Unknown};
+pub use check::{Check, Exclusion, Status, Unknown};
 pub use dispatch::check;
 pub use logs::lost_records;
 pub use required::required_records;

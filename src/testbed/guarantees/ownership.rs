@@ -10,7 +10,7 @@ use retrial_types::{SortedMap, TopicPartition};
 
 use crate::anomalies::{AssignedTwice, NeedlessRevocation, OwnedTwice, RevokedLate};
 use crate::anomalies::{StaticRebalance, ZombieCommit};
-use crate::check::Check;
+use crate::check::{Check, Exclusion};
 
 /// `one-owner`: in each generation, a partition has one owner.
 ///
@@ -114,7 +114,9 @@ fn late_revocations<'a>(
     });
     let (absent, late): (Vec<_>, _) =
         late.partition(|it| setup.instance_ids.contains_key(&it.revoked.node));
-    absent.iter().for_each(|_| check.exclude(Exemption::StaticMemberAbsent));
+    absent.iter().for_each(|late| {
+        check.exclude(Exclusion::at(Exemption::StaticMemberAbsent, late.assigned))
+    });
     late
 }
 
@@ -129,7 +131,9 @@ pub(crate) fn zombies_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) ->
         let Some((ended, outcome)) = call.ended else { continue };
         let lost = (*outcome == Outcome::Ok).then(|| lost_partition(model, group, call)).flatten();
         let subject = match lost {
-            Some((_, own, _)) if model.was_emptied(group, own, ended) => Err(Exemption::EmptyGroup),
+            Some((_, own, _)) if model.was_emptied(group, own, ended) => {
+                Err(Exclusion::at(Exemption::EmptyGroup, ended))
+            }
             lost => Ok(lost),
         };
         zombies.extend(check.examine(subject).flatten().map(|(partition, _, winner)| {
@@ -253,7 +257,7 @@ pub(crate) fn static_members_keep_partitions<'a>(
                 after: after.event,
             };
             let subject = match is_disturbed(model, group, before.generation, &restart) {
-                true => Err(Exemption::DisturbedRestart),
+                true => Err(Exclusion::at(Exemption::DisturbedRestart, stop)),
                 false => Ok(restart),
             };
             moved.extend(check.examine(subject).filter(|it| it.before.kind != it.after.kind));

@@ -6,7 +6,7 @@ use retrial_plan::Exemption;
 use retrial_types::{Offset, TopicPartition};
 
 use crate::anomalies::{CommitLost, ForeignCommit, Lagging, Unsettled};
-use crate::check::{Check, Unknown};
+use crate::check::{Check, Exclusion, Unknown};
 
 /// `positions-follow-commits`: each member starts at the group's last accepted commit, and only members commit.
 ///
@@ -21,7 +21,11 @@ pub(crate) fn positions_follow_commits<'a>(model: &'a Model<'a>, group: &'a str)
     let mut check = Check::default();
     let mut foreign = Vec::new();
     for write in &model.group(group).offset_writes {
-        let subject = if write.members.is_empty() { Err(Exemption::EmptyGroup) } else { Ok(write) };
+        let subject = if write.members.is_empty() {
+            Err(Exclusion::at(Exemption::EmptyGroup, write.event.id))
+        } else {
+            Ok(write)
+        };
         let write = check
             .examine(subject)
             .filter(|it| it.members.iter().all(|member| **member != *it.client));
@@ -52,16 +56,18 @@ fn missed_commit<'a>(
     position: &'a Event,
     (partition, offset): (&'a TopicPartition, Offset),
     why: PositionReason,
-) -> Result<Option<CommitLost<'a>>, Exemption> {
+) -> Result<Option<CommitLost<'a>>, Exclusion> {
     let requested = model.joined_or_started(group, &position.node, position.id);
     let mut errors =
         model.group(group).errors.iter().filter(|it| (requested..position.id).contains(&it.id));
     if why == PositionReason::Seek {
-        return Err(Exemption::ApplicationSeek);
+        return Err(Exclusion::at(Exemption::ApplicationSeek, position.id));
     }
-    if why.is_reset() && errors.any(|it| it.node == position.node && it.kind.is_error(OUT_OF_RANGE))
+    if why.is_reset()
+        && let Some(error) =
+            errors.rfind(|error| error.node == position.node && error.kind.is_error(OUT_OF_RANGE))
     {
-        return Err(Exemption::OffsetOutOfRange);
+        return Err(Exclusion::at(Exemption::OffsetOutOfRange, error.id));
     }
     // The commits since the member could have fetched its offset, and the last one before that.
     let mut current: Vec<(EventId, Offset)> = Vec::new();
@@ -82,7 +88,7 @@ fn missed_commit<'a>(
     if why == PositionReason::Committed
         && model.may_be_committed(group, (partition, offset), position.id)
     {
-        return Err(Exemption::CommitInDoubt);
+        return Err(Exclusion::at(Exemption::CommitInDoubt, position.id));
     }
     Ok(Some(CommitLost {
         group,
@@ -105,7 +111,7 @@ pub(crate) fn lost_final_commits<'a>(
             .filter(|(_, last)| Model::matches_partition(partition, of) && *offset != Some(*last));
         let Some((accepted, last)) = wrong else { continue };
         if offset.is_some_and(|it| model.may_be_committed_last(group, (partition, it), *end)) {
-            check.exclude(Exemption::CommitInDoubt);
+            check.exclude(Exclusion::at(Exemption::CommitInDoubt, *end));
         } else {
             let found = (*offset, model.history.event(*end));
             lost.push(CommitLost { group, commit: (partition, last), accepted, found });

@@ -1,13 +1,12 @@
 //! Guarantees about the records that polls return.
 
-use retrial_history::{Delivery, Event, EventId, RecordId};
-use retrial_model::{Acked, Model, may_remove};
-use retrial_plan::Exemption;
+use retrial_history::{Delivery, Event, EventId};
+use retrial_model::{Fate, Model, StoredRecord};
 use retrial_types::{Offset, SortedMap};
-use rustc_hash::FxHashMap as HashMap;
+use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
-use crate::anomalies::{Logged, OffsetReused, Place, ReadVanished, Rewound};
-use crate::{check::Check, progress};
+use crate::anomalies::{Logged, OffsetReused, ReadVanished, Rewound};
+use crate::{check::Check, logs::is_lost, progress};
 
 /// A poll, a record that it returned, and the consumer's position before it, if any, with the event that set that
 /// position.
@@ -27,6 +26,23 @@ pub(crate) fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<I
     })
 }
 
+/// Returns the workload's records that polls returned to the group, each with its poll.
+pub(crate) fn delivered<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+) -> impl Iterator<Item = (&'a Event, &'a StoredRecord<'a>)> {
+    model.delivered_to(group).filter_map(|(poll, read, _)| Some((poll, stored(model, poll, read)?)))
+}
+
+/// Returns the record of a delivery; `None` if the workload did not write it.
+pub(crate) fn stored<'a>(
+    model: &'a Model<'a>,
+    poll: &Event,
+    read: &Delivery,
+) -> Option<&'a StoredRecord<'a>> {
+    model.stored.seen((&read.partition, read.offset), read.record.as_ref()?, poll.id)
+}
+
 /// `monotonic-polls`: a consumer receives increasing offsets, until its next assignment, reset or seek.
 ///
 /// *Examines* every delivered record against its consumer's position. *Does not check* where a position starts:
@@ -44,39 +60,28 @@ pub(crate) fn monotonic_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check
 
 /// `offsets-agree`: all clients see the same record at an offset, and committed offsets are not lost.
 ///
-/// *Examines* every acknowledgement, delivery and record of the final log in a topic or partition; a recreated topic
+/// *Examines* every acknowledgement, delivery and record that was not lost in a topic or partition; a recreated topic
 /// has its own offsets. It also examines each group's final committed offset, which must be the last one that was
 /// accepted.
 ///
 /// *Excludes* `commit-in-doubt`. *Does not check* that a record is still in the log: `acked-records-survive` does.
 pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
-    let mut sightings: Vec<(EventId, Place<'_>, &RecordId)> = Vec::new();
-    sightings.extend(model.acked.iter().map(|it| (it.event, (it.partition, it.offset), it.record)));
-    for group in model.history.setup.groups.keys() {
-        let delivered = model.delivered_to(group);
-        sightings.extend(delivered.map(|(poll, it, id)| (poll.id, (&it.partition, it.offset), id)));
-    }
-    for (partition, log) in &model.logs {
-        let records = log.records.iter();
-        sightings.extend(
-            records.filter_map(|it| Some((log.event, (*partition, it.offset), it.id.as_ref()?))),
-        );
-    }
-    sightings.retain(|(_, (partition, offset), _)| {
-        Model::matches_partition(partition, of) && *offset >= Offset(0)
+    let acks = model.acked.iter().filter_map(|acked| Some((acked.event, model.stored.of(acked)?)));
+    let polls = model.history.setup.groups.keys().flat_map(|group| delivered(model, group));
+    let kept = model.stored.all().filter(|record| !record.is_lost()).map(|record| {
+        let log = model.logs.get(record.partition).filter(|_| record.fate == Fate::Present);
+        (log.map(|log| log.event).or(record.fate.removal()).unwrap_or(record.since), record)
     });
-    sightings.sort_by_key(|(event, ..)| *event);
+    let mut sightings: Vec<_> =
+        acks.chain(polls.map(|(poll, record)| (poll.id, record))).chain(kept).collect();
+    sightings.retain(|(_, record)| Model::matches_partition(record.partition, of));
+    sightings.sort_by_key(|(event, _)| *event);
     let mut firsts = HashMap::default();
     let mut reused = Vec::new();
-    for (event, place, id) in sightings {
-        let since = model.present_since(id, event);
-        let created = model.partitions.at(place.0, since).created();
-        let first = *firsts.entry((place, created)).or_insert((id, since));
-        reused.extend((first.0 != id).then_some(OffsetReused {
-            place,
-            first,
-            second: (id, event),
-        }));
+    for (event, record) in sightings {
+        let (place, second) = (record.place(), (record.id, event));
+        let first = *firsts.entry((place, record.generation)).or_insert(second);
+        reused.extend((first.0 != record.id).then_some(OffsetReused { place, first, second }));
     }
     let mut check = Check::default();
     check.checked = firsts.len() as u64;
@@ -87,47 +92,32 @@ pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> 
 /// `committed-reads-stable`: a record that the group has read stays in the log, and no offset returns two different
 /// records.
 ///
-/// *Examines* every delivered record. *Excludes* `deleted-by-policy` and `superseded-by-compaction`. The broker's
-/// invariants also check that no read was above the high watermark.
+/// *Examines* every delivered record. *Excludes* the same records as `acked-records-survive`. The broker's invariants also
+/// check that no read was above the high watermark.
 pub(crate) fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
-    Check::at_end(model, || {
-        let mut check = Check::default();
-        let end = model.last_event().map(|event| event.id).unwrap_or_default();
-        let mut firsts = HashMap::default();
-        let mut vanished = Vec::new();
-        for (poll, Delivery { partition, offset, .. }, id) in model.delivered_to(group) {
-            let place = (partition, *offset);
-            let since = model.present_since(id, poll.id);
-            let timeline = model.partitions.at(partition, since);
-            let log = model
-                .logs
-                .get(partition)
-                .filter(|log| *offset >= log.start && !timeline.is_deleted());
-            let there = log.and_then(|log| log.at(*offset)?.id.as_ref());
-            let read = Acked { record: id, partition, offset: *offset, event: poll.id };
-            let is_truncated = || model.is_truncated(&Acked { event: since, ..read });
-            let kept = match log {
-                None if is_truncated() => Ok(end),
-                None => Err(Exemption::DeletedByPolicy),
-                Some(_) if there.is_none() && may_remove(model, &read) && !is_truncated() => {
-                    Err(Exemption::SupersededByCompaction)
-                }
-                Some(log) => Ok(log.event),
-            };
-            let Some(observed) = check.examine(kept) else { continue };
-            let (first, first_poll) =
-                *firsts.entry((place, timeline.created())).or_insert((id, poll));
-            let now = match first != id {
-                true => (Some(id), poll.id),
-                false if there != Some(id) && first_poll.id == poll.id => (there, observed),
-                false => continue,
-            };
-            vanished.push(ReadVanished {
-                read: Logged { place, id: first },
-                poll: first_poll,
-                now,
-            });
-        }
-        check.with(vanished)
-    })
+    let mut check = Check::of_logs(model);
+    let mut firsts = HashMap::default();
+    let mut reported = HashSet::default();
+    let mut vanished = Vec::new();
+    for (poll, record) in delivered(model, group) {
+        let place = record.place();
+        let is_lost = check.examine(is_lost(model, record)) == Some(true);
+        let (id, first_poll) =
+            *firsts.entry((place, record.generation)).or_insert((record.id, poll));
+        let now = if id != record.id {
+            (Some(record.id), poll.id)
+        } else if is_lost && reported.insert((place, id)) {
+            let is_deleted = model.partitions.of_replica(place.0, record.since).is_deleted();
+            match model.logs.get(place.0).filter(|log| !is_deleted && place.1 >= log.start) {
+                Some(log) => (log.at(place.1).and_then(|there| there.id.as_ref()), log.event),
+                None => (None, record.fate.loss().unwrap_or(poll.id)),
+            }
+        } else {
+            continue;
+        };
+        // The client may have buffered the record.
+        let since = model.ack_of(id).map_or(first_poll.id, |acked| acked.event.min(first_poll.id));
+        vanished.push(ReadVanished { read: Logged { place, id }, since, poll: first_poll, now });
+    }
+    check.with(vanished)
 }

@@ -5,7 +5,7 @@ use retrial_model::{HiddenWork, Model};
 use retrial_plan::Exemption;
 
 use crate::anomalies::{OutputsSplit, RequestLost, RequestOvertaken, RequestRepeated};
-use crate::check::{Check, Unknown};
+use crate::check::{Check, Exclusion, Unknown};
 
 /// Runs a check for each effect of the caller, or for the one with this name. It is unknown if they could not all be seen.
 fn at_effects<'a>(
@@ -50,12 +50,12 @@ pub(crate) fn at_least_once<'a>(
         let mut lost = Vec::new();
         let own = &model.requests.callers[caller];
         for request in model.requests.of(caller).filter(|it| own.owed_hops(it).contains(&hop)) {
-            if check
-                .examine(own.is_due(request).then_some(()).ok_or(Exemption::NotAccepted))
-                .is_none()
-            {
+            if !own.is_due(request) {
+                let attempt = request.attempts.last().copied().unwrap_or_default();
+                check.exclude(Exclusion::at(Exemption::NotAccepted, attempt));
                 continue;
             }
+            check.checked += 1;
             lost.extend(
                 request.effects(hop).next().is_none().then_some(RequestLost { request, hop }),
             );

@@ -1,118 +1,280 @@
 //! Defines which records a group must process.
 
-use retrial_history::{TransactionOutcome, TransactionResult};
-use retrial_model::{Acked, Model, has_old_value, is_part_of, tombstone_removal};
+use retrial_history::{ClientEvent, Event, EventId, TransactionOutcome, TransactionResult};
+use retrial_model::{Acked, Compaction, END, Fate, Model, StoredRecord, is_part_of};
 use retrial_plan::Exemption;
 use retrial_types::Offset;
-use rustc_hash::FxHashSet as HashSet;
 
 use crate::anomalies::{Required, Survival};
+use crate::check::Exclusion;
 
 /// Returns each acknowledged record of the group's topics, either as required or with the exemption that excludes it.
 ///
 /// A record remains required if Kafka lost it, or if it was deleted after the group had started reading: the producer
-/// received an acknowledgement, and the group never saw the record.
+/// received an acknowledgement, and the group never saw the record. Compaction excuses only a record that a cleaning
+/// removed before the group came to it, or came back to it after a restart.
 ///
-/// A real program also owes each record of a real program that is in the log without an acknowledgement, as with `acks=0`
-/// or after a timeout. That record counts as its sender's output, so no other verdict would show its loss.
+/// A record that reached the log without an acknowledgement, as with `acks=0` or after a timeout, is required if the
+/// group received it or committed past it. A real program owes all such records of real programs: each counts as its
+/// sender's output, so no other verdict would show its loss.
 ///
 /// *Excludes* `acks-zero`, `waived`, `outside-assignment`, `copy-in-retry-topic`, `superseded-by-compaction`, `tombstone-expired`
-/// (unless the group has an older value of the key), `uncommitted-transaction`, `deleted-before-start` and
-/// `after-read-back`.
-///
-/// *Does not check* other records whose producer received no acknowledgement, even if they are in the log.
+/// (unless the group has an older value of the key), `uncommitted-transaction`, `deleted-before-start`,
+/// `after-read-back`, and `lost-by-kafka` for an unacknowledged record that the group had not passed.
 pub(crate) fn records<'a>(
     model: &'a Model<'a>,
     group: &'a str,
-) -> impl Iterator<Item = Result<Required<'a>, Exemption>> {
+) -> impl Iterator<Item = Result<Required<'a>, Exclusion>> {
     let setup = &model.history.setup;
     let is_program = setup.groups.get(group).is_some_and(|group| group.program);
-    with_unconfirmed(model, group, move |producer| {
+    let all = with_unconfirmed(model, group, move |logged| {
+        let Some(record) = model.stored.of(logged) else { return false };
+        let producer = &record.id.producer;
         let is_server = || setup.servers.iter().any(|server| is_part_of(producer, server));
-        is_program && (model.is_program(producer) || is_server())
+        let timeline = model.partitions.at(record.partition, record.since);
+        let mut commits = model.commits_in(group, record.partition, timeline);
+        let end = record.fate.loss().unwrap_or(END);
+        (is_program && !record.is_lost() && (model.is_program(producer) || is_server()))
+            || last_delivery(model, group, record).is_some()
+            || commits.any(|commit| {
+                commit.upto > record.offset && (record.since..end).contains(&commit.event)
+            })
+    });
+    all.map(move |required| {
+        let required @ Required { stored, .. } = required?;
+        let is_acked = || model.ack_of(stored.id).is_some_and(|acked| acked.offset >= Offset(0));
+        match stored.fate.loss() {
+            Some(loss) if !is_acked() && !was_passed_before_loss(model, group, stored) => {
+                Err(Exclusion::of(stored.id, Exemption::LostByKafka, loss))
+            }
+            _ => Ok(required),
+        }
     })
 }
 
-/// Like [`records`], with the unacknowledged records in the logs of those producers for which `counts` is true.
+/// True if Kafka lost the record only when the group had passed it.
+pub(crate) fn was_passed_before_loss(
+    model: &Model<'_>,
+    group: &str,
+    record: &StoredRecord<'_>,
+) -> bool {
+    record.fate.loss().is_some_and(|loss| was_passed(model, group, record, loss))
+}
+
+/// True if the group had committed or started past the record before the event, and had not gone back. At a reused offset, a
+/// commit is for this record only once the group has received it.
+fn was_passed(model: &Model<'_>, group: &str, record: &StoredRecord<'_>, before: EventId) -> bool {
+    let StoredRecord { partition, offset, .. } = *record;
+    let received = deliveries(model, group, record).first().copied();
+    let since = if record.replaces.is_some() { received } else { Some(record.since) };
+    let Some(during) = since.map(|since| since..before) else { return false };
+    let timeline = model.partitions.of_replica(partition, record.since);
+    let commits =
+        model.commits_in(group, partition, timeline).map(|commit| (commit.event, commit.upto));
+    let starts = model.positions_in(group, partition, timeline);
+    let moves = commits.chain(starts.filter_map(|start| Some((start.id, offset_of(start)?))));
+    moves.filter(|(event, _)| during.contains(event)).max().is_some_and(|(_, to)| to > offset)
+}
+
+/// Like [`records`], with those unacknowledged records of the logs for which `counts` is true.
 pub(crate) fn with_unconfirmed<'a>(
     model: &'a Model<'a>,
     group: &'a str,
-    counts: impl Fn(&str) -> bool,
-) -> impl Iterator<Item = Result<Required<'a>, Exemption>> {
+    counts: impl Fn(&Acked<'a>) -> bool,
+) -> impl Iterator<Item = Result<Required<'a>, Exclusion>> {
     let topics = model.topics_of(group);
-    let unconfirmed: Vec<_> =
-        model.unconfirmed.iter().filter(|logged| counts(&logged.record.producer)).collect();
-    let located: HashSet<_> = unconfirmed.iter().map(|logged| logged.record).collect();
-    let others = model.acked.iter().filter(move |acked| !located.contains(acked.record));
-    let in_topics = others.chain(unconfirmed).filter(move |acked| {
-        topics.contains(&acked.partition.topic.0)
-            && !model.is_leaderless(acked.partition)
-            && !model.is_second_reader(group, acked.partition)
-    });
-    in_topics.map(move |acked| Ok(Required { acked, survival: survival(model, group, acked)? }))
-}
-
-fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Survival, Exemption> {
-    let Acked { record, partition, offset, event } = *acked;
-    let timeline = model.partitions.at(partition, event);
-    if offset < Offset(0) {
-        return Err(Exemption::AcksZero);
-    }
-    if model.history.setup.groups[group].reader
-        && model.first_position(group, partition, timeline).is_none_or(|first| offset < first)
-        && !model.carries_position(group, partition, timeline)
-    {
-        return Err(Exemption::OutsideAssignment);
-    }
-    if model.consumption.original(group, record) != record {
-        return Err(Exemption::CopyInRetryTopic);
-    }
-    if model.waived.iter().any(|(of, it)| *it == record && of.is_none_or(|of| of == group)) {
-        return Err(Exemption::Waived);
-    }
-    // In rounds, fresh input supersedes nearly every record, so that alone would excuse any loss.
-    if model.is_superseded(acked) && (model.quiescences == 0 || !model.is_in_log(acked)) {
-        return Err(Exemption::SupersededByCompaction);
-    }
-    if model.is_in_log(acked) {
-        return of_logged(model, acked);
-    }
-    if model.transactions.may_be_aborted(record) {
-        return Err(Exemption::UncommittedTransaction);
-    }
-    if let Some(removal) = tombstone_removal(model, acked) {
-        let is_needed = has_old_value(model, group, acked);
-        return is_needed.then_some(Survival::Deleted(removal)).ok_or(Exemption::TombstoneExpired);
-    }
-    match timeline.deletion_of(offset) {
-        Some(_) if model.is_truncated(acked) => Ok(Survival::Lost),
-        Some(deletion) if model.carries_position(group, partition, timeline) => {
-            Ok(Survival::Deleted(deletion))
-        }
-        Some(deletion) => match model.log_start_at_first_position(group, partition, timeline) {
-            Some(began) if offset >= began => Ok(Survival::Deleted(deletion)),
-            _ => Err(Exemption::DeletedBeforeStart),
-        },
-        None if model.is_after_read_back(acked) => Err(Exemption::AfterReadBack),
-        None => Ok(Survival::Lost),
-    }
-}
-
-/// A transactional record is required if it is committed in the log, or if the producer's commit succeeded.
-fn of_logged(model: &Model<'_>, acked: &Acked<'_>) -> Result<Survival, Exemption> {
-    let outcome = match model.transaction_outcomes.of_record(acked.partition, acked.offset) {
-        None | Some(TransactionOutcome::Committed) => return Ok(Survival::InLog),
-        Some(outcome) => outcome,
+    let is_read = move |acked: &&Acked<'a>| {
+        topics.contains(&acked.partition.topic.0) && !model.is_second_reader(group, acked.partition)
     };
-    match model.transactions.of_record(acked.record).and_then(|it| it.confirmed_end) {
-        Some((_, TransactionResult::Commit)) if outcome == TransactionOutcome::Aborted => {
-            Ok(Survival::Lost)
-        }
-        Some((confirmed, TransactionResult::Commit)) if confirmed < model.read_back => {
-            Ok(Survival::InLog)
-        }
-        _ => Err(Exemption::UncommittedTransaction),
+    let unconfirmed: Vec<_> =
+        model.unconfirmed.iter().filter(is_read).filter(|logged| counts(logged)).collect();
+    let located: rustc_hash::FxHashSet<_> =
+        unconfirmed.iter().map(|logged| logged.record).collect();
+    let others = model.acked.iter().filter(move |acked| !located.contains(acked.record));
+    others.filter(is_read).chain(unconfirmed).map(move |acked| {
+        let excluded = |(exemption, event)| Exclusion::of(acked.record, exemption, event);
+        let stored = model.stored.of(acked).ok_or((Exemption::AcksZero, acked.event));
+        let stored = stored.map_err(excluded)?;
+        let survival = survival(model, group, acked, stored).map_err(excluded)?;
+        Ok(Required { acked, stored, survival })
+    })
+}
+
+/// An exemption, and the event on which it rests.
+type Excuse = (Exemption, EventId);
+
+fn survival(
+    model: &Model<'_>,
+    group: &str,
+    acked: &Acked<'_>,
+    record: &StoredRecord<'_>,
+) -> Result<Survival, Excuse> {
+    if let Some(excuse) = outside_scope(model, group, acked, record) {
+        return Err(excuse);
     }
+    // A transactional record is required if it is committed in the log, or if the producer's commit succeeded.
+    if !record.is_visible() {
+        let transaction = model.transactions.of_record(record.id);
+        match transaction.and_then(|transaction| transaction.confirmed_end) {
+            Some((_, TransactionResult::Commit))
+                if record.outcome == Some(TransactionOutcome::Aborted) =>
+            {
+                return Ok(Survival::Lost);
+            }
+            Some((confirmed, TransactionResult::Commit)) if confirmed < model.read_back => {}
+            _ => {
+                let end = transaction.map_or(record.since, |transaction| transaction.last_event);
+                return Err((Exemption::UncommittedTransaction, end));
+            }
+        }
+    }
+    if let Some(Compaction { event, reason }) = record.compaction
+        && was_cleaned_in_time(model, group, record, event)
+    {
+        let is_needed =
+            reason == Exemption::TombstoneExpired && has_old_value(model, group, record);
+        return if is_needed { Ok(Survival::Deleted(event)) } else { Err((reason, event)) };
+    }
+    match record.fate {
+        Fate::Unread if model.logs.contains_key(record.partition) => {
+            Err((Exemption::AfterReadBack, model.read_back))
+        }
+        Fate::Present | Fate::Unread | Fate::Compacted(_) => Ok(Survival::Available),
+        Fate::Truncated(_) | Fate::Destroyed(_) => Ok(Survival::Lost),
+        Fate::Deleted(event) => {
+            let timeline = model.partitions.of_replica(record.partition, record.since);
+            let has_started = last_delivery(model, group, record).is_some()
+                || model.has_started(group, record.partition, timeline, event);
+            has_started
+                .then_some(Survival::Deleted(event))
+                .ok_or((Exemption::DeletedBeforeStart, event))
+        }
+    }
+}
+
+/// Returns why the record is not the group's to process, whatever became of it.
+fn outside_scope(
+    model: &Model<'_>,
+    group: &str,
+    acked: &Acked<'_>,
+    record: &StoredRecord<'_>,
+) -> Option<Excuse> {
+    let StoredRecord { id, partition, offset, .. } = *record;
+    if model.history.setup.groups[group].reader && last_delivery(model, group, record).is_none() {
+        let timeline = model.partitions.of_replica(partition, record.since);
+        let first = model.positions_in(group, partition, timeline).next();
+        let is_outside = first.is_none_or(|first| {
+            offset_of(first) > Some(offset) && is_in_log_of(model, record, first.id)
+        });
+        if is_outside && !model.carries_position(group, partition, timeline) {
+            return Some((
+                Exemption::OutsideAssignment,
+                first.map_or(acked.event, |first| first.id),
+            ));
+        }
+    }
+    if model.consumption.original(group, id) != id {
+        return Some((Exemption::CopyInRetryTopic, acked.event));
+    }
+    let mut waivers = model.waived.iter();
+    let waiver =
+        waivers.find(|(of, waived, _)| *waived == id && of.is_none_or(|of| of == group))?;
+    Some((Exemption::Waived, waiver.2))
+}
+
+/// True if a position that was set at the event refers to the record's log, and not to one in which another record had its
+/// offset.
+pub(crate) fn is_in_log_of(model: &Model<'_>, record: &StoredRecord<'_>, event: EventId) -> bool {
+    let timeline = model.partitions.of_replica(record.partition, record.since);
+    timeline.existed_at(event)
+        && timeline.reuse_of(record.offset, event).is_none_or(|reuse| reuse > record.since)
+}
+
+/// Returns the offset of a `PositionSet` event.
+pub(crate) fn offset_of(position: &Event) -> Option<Offset> {
+    match position.kind.client()? {
+        ClientEvent::PositionSet { offset, .. } => Some(*offset),
+        _ => None,
+    }
+}
+
+/// Returns the polls that returned the record to the group, in order.
+pub(crate) fn deliveries<'m>(
+    model: &'m Model<'_>,
+    group: &str,
+    record: &StoredRecord<'_>,
+) -> &'m [EventId] {
+    let entry = model.consumption.entry(group, record.partition, record.offset, Some(record.id));
+    entry.map_or(&[], |entry| &entry.delivered)
+}
+
+fn last_delivery(model: &Model<'_>, group: &str, record: &StoredRecord<'_>) -> Option<EventId> {
+    deliveries(model, group, record).last().copied()
+}
+
+/// True if the record was still ahead of the group when the cleaning removed it, so that the group would have received it
+/// otherwise. A member that crashes with the record in hand has not passed it, if its successor starts before it.
+fn was_cleaned_in_time(
+    model: &Model<'_>,
+    group: &str,
+    record: &StoredRecord<'_>,
+    cleaning: EventId,
+) -> bool {
+    let StoredRecord { partition, offset, .. } = *record;
+    if let Some(share) = model.shares.get(group) {
+        let starts = model.groups.get(group).and_then(|group| group.share_starts.get(partition));
+        let last = share.locks_of(partition, offset).last();
+        let is_settled = last.is_some_and(|lock| {
+            lock.is_archived || lock.end.is_some_and(|(_, how)| !how.releases())
+        });
+        return !is_settled && starts.and_then(|starts| starts.at(cleaning)) <= Some(&offset);
+    }
+    let timeline = model.partitions.of_replica(partition, record.since);
+    let entry = model.consumption.entry(group, partition, offset, Some(record.id));
+    let is_done = entry
+        .is_some_and(|entry| !entry.processed.is_empty() && model.completes(group, &entry.effects));
+    if is_done || was_passed(model, group, record, cleaning) {
+        return false;
+    }
+    let delivered = deliveries(model, group, record);
+    let positions = || model.positions_of_members(group, partition);
+    let mut moves = positions().flat_map(|position| {
+        let from = position.until(cleaning).len().saturating_sub(1);
+        position.changes()[from..].windows(2)
+    });
+    let has_read_the_gap = moves.any(|pair| {
+        let &[(_, Some(from)), (event, Some(to))] = pair else { return false };
+        (from..to).contains(&offset)
+            && timeline.existed_at(event)
+            && !delivered.contains(&event)
+            && !model.history.event(event).kind.polled().is_empty()
+    });
+    if has_read_the_gap || record.fate == Fate::Present {
+        return has_read_the_gap;
+    }
+    let since = delivered.last().copied().unwrap_or(record.since);
+    let starts = model.positions_in(group, partition, timeline);
+    let rewind = starts.filter(|start| start.id > since && offset_of(start) <= Some(offset)).last();
+    let is_past = |position: &Option<Offset>| *position > Some(offset);
+    if rewind.is_none() && positions().any(|position| position.at(since).is_some_and(is_past)) {
+        return false;
+    }
+    let waiting = rewind.map_or(since, |rewind| rewind.id).min(cleaning)..cleaning;
+    let mut commits = model.commits_in(group, partition, timeline);
+    !commits.any(|commit| commit.upto > offset && waiting.contains(&commit.event))
+        && !positions()
+            .flat_map(|position| position.during(waiting.clone()))
+            .any(|(_, to)| is_past(to))
+}
+
+/// True if the group has processed an earlier record with the same key, whose value it must now delete.
+fn has_old_value(model: &Model<'_>, group: &str, tombstone: &StoredRecord<'_>) -> bool {
+    let logs = model.stored.logs(tombstone.partition).iter();
+    let earlier = logs.flat_map(|log| log.between(Offset(0), tombstone.offset));
+    earlier.filter(|old| old.key == tombstone.key && !old.is_tombstone).any(|old| {
+        let entry = model.consumption.entry(group, old.partition, old.offset, Some(old.id));
+        entry.is_some_and(|entry| !entry.processed.is_empty())
+    })
 }
 
 /// Returns the records that a group must process, by producer and number.
@@ -120,5 +282,6 @@ pub fn required_records<'a>(
     model: &'a Model<'a>,
     group: &'a str,
 ) -> impl Iterator<Item = (&'a str, u64)> {
-    records(model, group).flatten().map(|it| (&*it.acked.record.producer, it.acked.record.number))
+    let ids = records(model, group).flatten().map(|required| required.acked.record);
+    ids.map(|id| (&*id.producer, id.number))
 }

@@ -1,10 +1,12 @@
 //! Guarantees about transactions. A transaction is what a program did from `beginTransaction()` until its call to
 //! commit or abort returned.
 //!
-//! A record is *visible* if a `read_committed` consumer would receive it from the final log.
+//! A record is *visible* if a `read_committed` consumer could receive it while it was in the log.
+
+use std::cmp::Reverse;
 
 use retrial_history::{EventId, RecordId, TransactionOutcome};
-use retrial_model::{Model, ReportedOutcome, Transaction, is_part_of};
+use retrial_model::{Fate, Model, ReportedOutcome, Transaction, is_part_of};
 use retrial_plan::{Exemption, Reference, Subject};
 use retrial_types::{Offset, SortedMap, SortedSet};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
@@ -13,7 +15,8 @@ use crate::anomalies::{
     AbortedButVisible, CommittedWithFailure, Cycle, DirtyRead, DirtyState, Hanging,
 };
 use crate::anomalies::{Place, StuckStableOffset, Torn, TransactionOvertaken};
-use crate::check::Check;
+use crate::check::{Check, Exclusion};
+use crate::{logs::is_lost, reads::stored};
 
 /// `transactions-atomic`: either all records of a transaction are visible to `read_committed` consumers or none is, in
 /// agreement with the outcome that was reported to its program.
@@ -22,56 +25,59 @@ use crate::check::Check;
 /// topic. If the program never requested the commit, the transaction must not be visible. If the commit got no
 /// response, either outcome is allowed.
 ///
-/// *Excludes* the same records as `acked-records-survive`. *Does not check* the transaction's offsets:
-/// `effect-exactly-once` covers those.
+/// *Excludes* `deleted-by-policy` and `after-read-back` for a record that got no marker. *Does not check* the transaction's
+/// offsets: `effect-exactly-once` covers those.
 pub(crate) fn transactions_atomic<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
-    Check::at_end(model, || {
-        let mut check = Check::default();
-        let mut incomplete = Vec::new();
-        let mut torn = Vec::new();
-        let mut aborted = Vec::new();
-        for transaction in model.transactions.all.iter().filter(|it| concerns(model, it, of)) {
-            let mut visible = Vec::new();
-            let mut missing = Vec::new();
-            for record in &transaction.sent {
-                let places = model.transactions.places(record);
-                match places.iter().find(|(partition, offset)| {
-                    model.transaction_outcomes.is_visible(partition, *offset)
-                }) {
-                    Some(place) => visible.push(*place),
-                    None => missing.extend(
-                        places.first().copied().or_else(|| lost(model, record, &mut check)),
-                    ),
-                }
-            }
-            let failed = transaction.sent.iter().find_map(|record| send_failure(model, record));
-            check.checked += u64::from(!visible.is_empty() || !missing.is_empty());
-            match (transaction.reported_outcome(), failed) {
-                (ReportedOutcome::Committed, Some(failed)) => {
-                    incomplete.push(CommittedWithFailure { transaction, failed })
-                }
-                (ReportedOutcome::Aborted, _) if !visible.is_empty() => {
-                    aborted.push(AbortedButVisible { transaction, counted: visible })
-                }
-                (ReportedOutcome::Committed, _) if !missing.is_empty() => {
-                    torn.push(Torn { transaction, missing })
-                }
-                (ReportedOutcome::Unknown, _) if !missing.is_empty() && !visible.is_empty() => {
-                    torn.push(Torn { transaction, missing })
-                }
-                _ => {}
+    let mut check = Check::of_logs(model);
+    let mut incomplete = Vec::new();
+    let mut torn = Vec::new();
+    let mut aborted = Vec::new();
+    for transaction in model.transactions.all.iter().filter(|it| concerns(model, it, of)) {
+        let mut visible = Vec::new();
+        let mut missing = Vec::new();
+        for record in &transaction.sent {
+            let copies = model.stored.copies(record);
+            let best = copies
+                .max_by_key(|copy| (!copy.is_lost(), copy.is_visible(), Reverse(copy.offset)));
+            let Some(copy) = best else { continue };
+            let is_aborted = transaction.reported_outcome() == ReportedOutcome::Aborted;
+            if copy.is_visible() && (is_aborted || !copy.is_lost()) {
+                visible.push(copy.place());
+            } else if copy.is_lost() {
+                missing.extend(model.ack_of(record).map(|acked| (acked.partition, acked.offset)));
+            } else if copy.fate == Fate::Present || copy.outcome != Some(TransactionOutcome::Open) {
+                missing.push(copy.place());
+            } else {
+                check.excluded.extend(is_lost(model, copy).err());
             }
         }
-        check.with(incomplete).with(torn).with(aborted)
-    })
+        let failed = transaction.sent.iter().find_map(|record| send_failure(model, record));
+        check.checked += u64::from(!visible.is_empty() || !missing.is_empty());
+        match (transaction.reported_outcome(), failed) {
+            (ReportedOutcome::Committed, Some(failed)) => {
+                incomplete.push(CommittedWithFailure { transaction, failed })
+            }
+            (ReportedOutcome::Aborted, _) if !visible.is_empty() => {
+                aborted.push(AbortedButVisible { transaction, counted: visible })
+            }
+            (ReportedOutcome::Committed, _) if !missing.is_empty() => {
+                torn.push(Torn { transaction, missing })
+            }
+            (ReportedOutcome::Unknown, _) if !missing.is_empty() && !visible.is_empty() => {
+                torn.push(Torn { transaction, missing })
+            }
+            _ => {}
+        }
+    }
+    check.with(incomplete).with(torn).with(aborted)
 }
 
 fn concerns(model: &Model<'_>, transaction: &Transaction<'_>, of: &str) -> bool {
-    let mut places = transaction.sent.iter().flat_map(|record| model.transactions.places(record));
+    let mut copies = transaction.sent.iter().flat_map(|record| model.stored.copies(record));
     let group = Reference::parse(of).as_kind(Subject::Group);
     is_part_of(transaction.node, of)
         || group.is_some_and(|group| model.works_for(transaction.node, group))
-        || places.any(|(partition, _)| Model::matches_partition(partition, of))
+        || copies.any(|copy| Model::matches_partition(copy.partition, of))
 }
 
 /// Returns the event at which the send failed. For a real program this counts only if the record is in no log.
@@ -81,91 +87,71 @@ fn send_failure(model: &Model<'_>, record: &RecordId) -> Option<EventId> {
         .filter(|_| !model.is_program(&record.producer) || !model.is_logged(record))
 }
 
-/// Returns the location of an acknowledged record that its log has lost.
-fn lost<'a>(model: &'a Model<'a>, record: &RecordId, check: &mut Check<'a>) -> Option<Place<'a>> {
-    let acked = model.ack_of(record).filter(|it| !model.is_leaderless(it.partition))?;
-    let is_lost = crate::logs::is_lost(model, &acked).inspect_err(|it| check.exclude(*it)).ok()?;
-    is_lost.then_some((acked.partition, acked.offset))
-}
-
 /// `read-committed`: the group receives no record of a transaction that is aborted or still open.
 ///
 /// *Examines* every delivered record of a transaction. *Does not check* a delivery between the program's request to
 /// commit and the marker, if the transaction is then committed.
 pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
-    Check::at_end(model, || {
-        let mut check = Check::default();
-        let mut seen = HashSet::default();
-        let mut dirty = Vec::new();
-        for (poll, record, id) in model.delivered_to(group) {
-            let Some(transaction) = model.transactions.of_record(id) else { continue };
-            check.checked += 1;
-            let place = (&record.partition, record.offset);
-            // A truncated record has no transaction outcome.
-            let is_there = model.transactions.places(id).contains(&place);
-            let state = match model
-                .transaction_outcomes
-                .of_record(place.0, place.1)
-                .filter(|_| is_there)
-            {
-                Some(TransactionOutcome::Aborted) => DirtyState::Aborted,
-                Some(TransactionOutcome::Open) => DirtyState::NeverEnded,
-                _ if transaction.reported_outcome() == ReportedOutcome::Aborted => {
-                    DirtyState::Aborted
-                }
-                _ if transaction.commit_requested.is_none_or(|requested| poll.id < requested) => {
-                    DirtyState::StillOpen
-                }
-                _ => continue,
-            };
-            dirty.extend(seen.insert(place).then_some(DirtyRead {
-                poll,
-                record,
-                transaction,
-                state,
-            }));
-        }
-        check.with(dirty)
-    })
+    let mut check = Check::of_logs(model);
+    let mut seen = HashSet::default();
+    let mut dirty = Vec::new();
+    for (poll, record, id) in model.delivered_to(group) {
+        let Some(transaction) = model.transactions.of_record(id) else { continue };
+        check.checked += 1;
+        let place = (&record.partition, record.offset);
+        let state = match stored(model, poll, record).map(|stored| (stored.outcome, stored.fate)) {
+            Some((Some(TransactionOutcome::Aborted), _)) => DirtyState::Aborted,
+            Some((Some(TransactionOutcome::Open), Fate::Present)) => DirtyState::NeverEnded,
+            _ if transaction.reported_outcome() == ReportedOutcome::Aborted => DirtyState::Aborted,
+            _ if transaction.commit_requested.is_none_or(|requested| poll.id < requested) => {
+                DirtyState::StillOpen
+            }
+            _ => continue,
+        };
+        dirty.extend(seen.insert(place).then_some(DirtyRead { poll, record, transaction, state }));
+    }
+    check.with(dirty)
 }
 
 /// `transactions-in-order`: in each partition the transactions of one `transactional.id` follow each other in the order
 /// in which they began.
 ///
-/// *Examines* every record of a transaction in the final logs, committed or not.
+/// *Examines* every record of a transaction that was in a log, committed or not.
 pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
-    Check::at_end(model, || {
-        let mut check = Check::default();
-        let mut late = Vec::new();
-        for (partition, log) in model.logs.iter().filter(|(it, _)| Model::matches_partition(it, of))
-        {
-            let mut latest: HashMap<&str, (&Transaction<'_>, Offset)> = HashMap::default();
-            for record in log.records {
-                let Some(own) = record.id.as_ref().and_then(|id| model.transactions.of_record(id))
-                else {
-                    continue;
-                };
-                check.checked += 1;
-                let overtaking = latest.entry(own.transactional_id).or_insert((own, record.offset));
-                if (overtaking.0.initialised, overtaking.0.begun) > (own.initialised, own.begun) {
-                    late.push(TransactionOvertaken {
-                        late: (own, (partition, record.offset)),
-                        overtaking: *overtaking,
-                    });
-                } else {
-                    *overtaking = (own, record.offset);
-                }
+    let mut check = Check::of_logs(model);
+    let mut late = Vec::new();
+    let mut latest: HashMap<_, (&Transaction<'_>, Offset)> = HashMap::default();
+    for record in model.stored.all().filter(|record| Model::matches_partition(record.partition, of))
+    {
+        let Some(own) = model.transactions.of_record(record.id) else { continue };
+        check.checked += 1;
+        let mut overtaken_by = None;
+        for branch in record.branches() {
+            let stream = (record.partition, branch, own.transactional_id);
+            let last = latest.entry(stream).or_insert((own, record.offset));
+            if (last.0.initialised, last.0.begun) > (own.initialised, own.begun) {
+                overtaken_by.get_or_insert(*last);
+            } else {
+                *last = (own, record.offset);
             }
         }
-        check.with(late)
-    })
+        late.extend(
+            overtaken_by
+                .map(|overtaking| TransactionOvertaken { late: (own, record.place()), overtaking }),
+        );
+    }
+    check.with(late)
 }
 
 /// Excludes an open transaction that its program was still using while the logs were read back.
-fn unless_ongoing<'a>(model: &Model<'_>, place: Place<'a>) -> Result<Place<'a>, Exemption> {
+fn unless_ongoing<'a>(model: &Model<'_>, place: Place<'a>) -> Result<Place<'a>, Exclusion> {
     let is_ongoing = model.logs.get(place.0).is_some_and(|log| place.1 >= log.end)
         || model.transaction_at(place.0, place.1).is_some_and(|it| it.last_event > model.read_back);
-    if is_ongoing { Err(Exemption::AfterReadBack) } else { Ok(place) }
+    if is_ongoing {
+        Err(Exclusion::at(Exemption::AfterReadBack, model.read_back))
+    } else {
+        Ok(place)
+    }
 }
 
 /// `no-hanging-transaction`: after all faults have ended, a marker follows every batch of a transaction.
@@ -234,22 +220,18 @@ pub(crate) fn no_read_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
 ///
 /// *Examines* each pair of transactions whose committed records are adjacent in a log.
 pub(crate) fn no_write_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
-    Check::at_end(model, || {
-        let mut graph = Graph::new();
-        for (partition, log) in &model.logs {
-            let visible = log
-                .records
-                .iter()
-                .filter(|it| model.transaction_outcomes.is_visible(partition, it.offset));
-            let mut last = None;
-            for writer in visible.filter_map(|it| model.transactions.writer_of(it.id.as_ref()?)) {
-                if let Some(before) = last.replace(writer).filter(|before| *before != writer) {
-                    graph.entry(before).or_default().insert(writer);
-                }
+    let mut graph = Graph::new();
+    let mut last = HashMap::default();
+    for record in model.stored.all().filter(|record| record.is_visible()) {
+        let Some(writer) = model.transactions.writer_of(record.id) else { continue };
+        for branch in record.branches() {
+            let before = last.insert((record.partition, branch), writer);
+            if let Some(before) = before.filter(|before| *before != writer) {
+                graph.entry(before).or_default().insert(writer);
             }
         }
-        acyclic(model, &graph, false)
-    })
+    }
+    acyclic(model, &graph, false).and(Check::of_logs(model))
 }
 
 fn acyclic<'a>(model: &'a Model<'a>, graph: &Graph, by_reads: bool) -> Check<'a> {

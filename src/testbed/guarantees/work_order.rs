@@ -1,12 +1,12 @@
 //! Guarantees about the order in which a group receives and completes records.
 
 use retrial_history::{EventId, ProgramEvent};
-use retrial_model::{Model, SeenRecord};
-use retrial_plan::{EffectKind, Exemption};
+use retrial_model::{Branch, Model, SeenRecord};
+use retrial_plan::EffectKind;
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
-use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged, OutputsSplit, Place};
-use crate::check::Check;
+use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged, Measure, OutputsSplit, Place};
+use crate::{check::Check, delivery::output_copies};
 
 /// The first completion of a record. Completions with the same partition and `stream` must be in offset order.
 struct Done<'a> {
@@ -24,9 +24,7 @@ struct Done<'a> {
 /// program must be in one partition for each key, and in order there. An entry of a keyed store must not end with an older
 /// value than it has had. If no key has two records, there is nothing to check.
 ///
-/// *Excludes* `lost-by-kafka`.
-///
-/// *Does not check* repetitions (`effect-at-most-once` does), alternative effects, a key in several partitions
+/// *Does not check* the order of two records that were never in the same log, repetitions (`effect-at-most-once` does), alternative effects, a key in several partitions
 /// (`key-order` does), or outputs without an id.
 pub(crate) fn effects_in_key_order<'a>(
     model: &'a Model<'a>,
@@ -42,8 +40,20 @@ pub(crate) fn effects_in_key_order<'a>(
         let Some((record, id)) = original else { continue };
         let Some(key) = model.key_of(id) else { continue };
         let entries = copies.iter().map(|copy| copy.entry);
-        let mut events: Vec<(usize, EventId)> = entries
-            .flat_map(|entry| if has_effects { &entry.effects } else { &entry.processed })
+        let measure = if has_effects { Measure::Effects } else { Measure::Processing };
+        let mut done: Vec<_> =
+            entries.clone().flat_map(|entry| measure.of(entry)).copied().collect();
+        // Output records that Kafka has lost had their order all the same. Those that it lost last replaced any earlier ones.
+        if done.is_empty() {
+            let lost: Vec<_> =
+                entries.flat_map(|entry| output_copies(model, group, entry)).collect();
+            let last = lost.iter().filter_map(|(copy, _)| copy.fate.loss()).max();
+            done.extend(
+                lost.iter().filter(|(copy, _)| copy.fate.loss() == last).map(|(_, event)| event),
+            );
+        }
+        let mut events: Vec<(usize, EventId)> = done
+            .iter()
             .filter(|event| {
                 !has_effects
                     || !(model.is_alternative(group, **event) || model.is_substitute(**event))
@@ -76,8 +86,8 @@ pub(crate) fn effects_in_key_order<'a>(
 
 /// `processed-in-order`: the records of each partition are finished in offset order.
 ///
-/// *Examines* the first time that a handler finished the record at each offset. *Excludes* `lost-by-kafka`. *Does not
-/// check* repetitions.
+/// *Examines* the first time that a handler finished the record at each offset. *Does not check* repetitions, or the
+/// order of two records that were never in the same log.
 pub(crate) fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let all = model.consumption.seen_by(group).filter_map(|record| {
         Some(Done {
@@ -98,12 +108,10 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
     let (mut homes, mut split) = (HashMap::default(), Vec::new());
     for Done { record, event, stream, output } in all {
         let read = record.entry.delivered.first().copied().unwrap_or(event);
-        let timeline = model.partitions.at(record.partition, read);
-        let log = model.logs.get(record.partition).filter(|_| !timeline.is_deleted());
-        if log.is_some_and(|log| log.has_replaced(record.offset, record.entry.record.as_ref())) {
-            check.exclude(Exemption::LostByKafka);
-            continue;
-        }
+        let id = record.entry.record.as_ref();
+        let stored =
+            id.and_then(|id| model.stored.seen((record.partition, record.offset), id, read));
+        let branches = stored.into_iter().flat_map(|stored| stored.branches());
         check.checked += 1;
         let output = output.map(|(partition, _)| partition);
         if let Some((key, partition)) = stream.0.zip(output) {
@@ -115,14 +123,19 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
                 }),
             );
         }
-        let stream = (record.partition, timeline.created(), stream, output);
-        let overtaking: &mut (SeenRecord<'_>, EventId) =
-            furthest.entry(stream).or_insert((record, event));
-        if overtaking.0.offset > record.offset {
-            late.push(DoneOutOfOrder { late: (record, event), overtaking: *overtaking });
-        } else {
-            *overtaking = (record, event);
+        let mut overtaken_by = None;
+        for branch in branches.chain(stored.is_none().then_some(Branch::Main(0))) {
+            let stream = (record.partition, branch, stream, output);
+            let last = furthest.entry(stream).or_insert((record, event));
+            if last.0.offset > record.offset {
+                overtaken_by.get_or_insert(*last);
+            } else {
+                *last = (record, event);
+            }
         }
+        late.extend(
+            overtaken_by.map(|overtaking| DoneOutOfOrder { late: (record, event), overtaking }),
+        );
     }
     check.with(late).with(split)
 }

@@ -1,12 +1,12 @@
 //! The guarantee that Kafka accepts a producer's records.
 
-use retrial_history::{Event, Outcome, ProgramEvent, RecordId};
-use retrial_model::{Model, ReportedOutcome, Transaction, machine_of};
+use retrial_history::{Event, Outcome, ProgramEvent, RecordId, TransactionOutcome};
+use retrial_model::{Fate, Model, ReportedOutcome, Transaction, machine_of};
 use retrial_plan::Exemption;
 use retrial_types::SortedSet;
 
 use crate::anomalies::{AbortedUnrequested, NeverSent, NotStarted, SendFailed};
-use crate::check::{Check, Unknown};
+use crate::check::{Check, Exclusion, Unknown};
 
 /// `writes-accepted`: every send is acknowledged, and every transaction whose commit the program requests is committed.
 ///
@@ -37,7 +37,7 @@ fn add_producer<'a>(model: &'a Model<'a>, producer: &'a str, mut check: Check<'a
             _ if *record.producer != *producer => continue,
             Outcome::Ok => Ok(None),
             Outcome::Failed { error } if &*error.name == "TransactionAbortedException" => {
-                Err(Exemption::AbortedByProgram)
+                Err(Exclusion::of(record, Exemption::AbortedByProgram, event.id))
             }
             Outcome::Failed { error } | Outcome::Unknown { error } => {
                 Ok(Some(SendFailed { record, event, error }))
@@ -78,13 +78,14 @@ fn events_of<'a>(model: &'a Model<'a>, producer: &str) -> &'a [&'a Event] {
 fn is_aborted_unrequested(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
     let has_died = transaction.confirmed_end.is_none()
         && model.history.event(transaction.last_event).kind.is_stop();
-    let mut places =
-        transaction.sent.iter().flat_map(|it| model.transactions.places(it)).peekable();
+    let mut copies = transaction.sent.iter().flat_map(|record| model.stored.copies(record));
+    let is_aborted = copies.clone().any(|copy| {
+        copy.fate == Fate::Present || copy.outcome == Some(TransactionOutcome::Aborted)
+    });
     (transaction.commit_requested.is_some() || has_died)
         && transaction.reported_outcome() != ReportedOutcome::Committed
-        && (transaction.reported_outcome() == ReportedOutcome::Aborted || places.peek().is_some())
-        && !places
-            .any(|(partition, offset)| model.transaction_outcomes.is_visible(partition, *offset))
+        && (transaction.reported_outcome() == ReportedOutcome::Aborted || is_aborted)
+        && !copies.any(|copy| copy.is_visible())
 }
 
 fn not_started<'a>(model: &'a Model<'a>, producer: &str) -> Option<NotStarted<'a>> {
@@ -116,7 +117,6 @@ fn never_sent<'a>(
         return Vec::new();
     }
     left.sort_unstable();
-    let vanished = model.last_vanished_append(producer);
     let done = events_of(model, producer)
         .iter()
         .filter(|it| matches!(it.kind.program(), Some(ProgramEvent::ProducerDone { .. })));
@@ -124,8 +124,8 @@ fn never_sent<'a>(
         let done = done.clone().map(|it| it.id).find(|it| *it > sent);
         let end =
             model.history.event(done.into_iter().chain(model.stop_after(producer, sent)).min()?);
-        check.examine(match vanished {
-            Some(append) if sent < append => Err(Exemption::AppendUnconfirmed),
+        check.examine(match model.stored.copies(record).next() {
+            Some(lost) => Err(Exclusion::of(record, Exemption::AppendUnconfirmed, lost.since)),
             _ => Ok(NeverSent { record, sent, end }),
         })
     });

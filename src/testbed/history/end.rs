@@ -1,11 +1,40 @@
 //! The events that record the final state, which a client reads back after the drain phase.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 use retrial_types::{Offset, TopicPartition, TransactionResult};
 use serde::Serialize;
 
-use super::LoggedRecord;
+use super::{EventId, LoggedRecord, RecordId};
+
+/// A record as a leader appended it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[allow(missing_docs)]
+pub struct AppendedRecord {
+    /// The `Appended` event of its batch.
+    pub append: EventId,
+    pub offset: Offset,
+    pub id: RecordId,
+    pub key: Option<Arc<str>>,
+    pub is_tombstone: bool,
+}
+
+/// What compaction has removed from a replica's log, as read from its disk.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct Cleaning {
+    /// The replica's `Cleaned` or `Recovered` event.
+    pub event: EventId,
+    /// The offsets within the log that had no record then, ascending.
+    pub gaps: Vec<Range<Offset>>,
+}
+
+impl Cleaning {
+    /// True if the offset is in a gap.
+    pub fn lacks(&self, offset: Offset) -> bool {
+        let next = self.gaps.get(self.gaps.partition_point(|gap| gap.end <= offset));
+        next.is_some_and(|gap| gap.start <= offset)
+    }
+}
 
 /// A batch of a transaction, or the marker that ends one.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -41,6 +70,9 @@ pub enum FinalEvent {
     /// The state that the plan's expectation with this index is about, or why it could not be read. If `is_reference`,
     /// it is that of the same trial without faults.
     State { expectation: usize, is_reference: bool, result: Result<Arc<str>, Arc<str>> },
+    /// All records that leaders ever appended to a partition of this name, and its cleanings. It is omitted if the final
+    /// log has all those records, and no replica was compacted.
+    LogHistory { partition: TopicPartition, records: Vec<AppendedRecord>, cleanings: Vec<Cleaning> },
 }
 
 impl FinalEvent {
@@ -49,6 +81,7 @@ impl FinalEvent {
         match self {
             FinalEvent::Log { partition, .. }
             | FinalEvent::Transactions { partition, .. }
+            | FinalEvent::LogHistory { partition, .. }
             | FinalEvent::Leaderless { partition }
             | FinalEvent::Committed { partition, .. } => Some(partition),
             FinalEvent::Group { .. } | FinalEvent::State { .. } => None,

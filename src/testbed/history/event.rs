@@ -1,6 +1,6 @@
 //! The events of a history: what happened, when, on which machine, and what caused it.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use retrial_events::{
     BrokerEvent, ClientEvent, ClusterEvent, GroupChange, LogChange, NodeName, PartitionChange,
@@ -9,18 +9,7 @@ use retrial_events::{
 use retrial_types::{Offset, TopicPartition};
 use serde::Serialize;
 
-use super::{Delivery, FinalEvent, MachineEvent, ProgramEvent, TrialEvent};
-
-/// Position in the history; shown as `e212`.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
-#[serde(transparent)]
-pub struct EventId(pub u32);
-
-impl fmt::Display for EventId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "e{}", self.0)
-    }
-}
+use super::{Delivery, EventId, FinalEvent, MachineEvent, ProgramEvent, TrialEvent};
 
 /// An event on one machine.
 #[derive(Clone, PartialEq, Hash, Debug, Serialize)]

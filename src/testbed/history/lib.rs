@@ -7,7 +7,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `event` | [`Event`] and its families; broker and client events come from `retrial_events` |
+//! | `event`, `event_id` | [`Event`] and its families; broker and client events come from `retrial_events` |
 //! | `trial`, `fault` | phases, steps, machine starts and stops, and the kinds of fault |
 //! | `program` | what applications do: sends, polls, processing and transactions |
 //! | `io` | the inputs and outputs of real programs, with their content |
@@ -23,6 +23,7 @@ mod contract;
 mod digest;
 mod end;
 mod event;
+mod event_id;
 mod fault;
 mod io;
 mod message;
@@ -35,8 +36,9 @@ mod transactions;
 mod trial;
 
 pub use contract::{Breach, ContractSetup, Deviation, OutputSetup, Question, Standing};
-pub use end::{FinalEvent, TransactionalBatch};
-pub use event::{Event, EventId, EventKind};
+pub use end::{AppendedRecord, Cleaning, FinalEvent, TransactionalBatch};
+pub use event::{Event, EventKind};
+pub use event_id::EventId;
 pub use fault::FaultKind;
 pub use io::{Change, Content, EffectMatch, Field, Input, Medium, Output, Source};
 pub use message::Message;

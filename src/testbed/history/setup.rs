@@ -136,6 +136,8 @@ pub struct TopicSetup {
     pub tombstone_retention: Option<Duration>,
     /// How long a record must be retained; `None` if it may be deleted earlier or is never deleted.
     pub retention: Option<Duration>,
+    /// The plan indices of the steps after which `retention` no longer holds: they alter or delete the topic, or its records.
+    pub changed_by: Vec<usize>,
     /// The highest offset up to which an operator deletes records; `None` if records may also be deleted in other ways.
     pub deleted_before: Option<Offset>,
     /// True if a producer chooses the timestamps of its records, so that they may be old when they are appended.

@@ -47,7 +47,7 @@ metadata-lost: b1 leads M 1@0; b1 writes M 0 1; b2 copies M 0 1; b1 syncs M 1; b
 marker-missed: compacts-orders; c makes b1,b2; shop initialises till; shop opens; b1 takes 7@0 7@1:commit;
     b2 copies 0 0; b1 shows 1; shop acks 0; shop ends commit; b1 compacts 2; log 0 end=2; b1 holds orders-0 0 7@0
     | b2 copies 0 0 => b2 copies 0..1 0
-clock-skew: keeps-a-minute; shop acks 0; b1 suffers moved-clock; b1 expires 1
+clock-skew: keeps-a-minute; c makes b1; shop acks 0; b1 suffers moved-clock; b1 expires 1
     | b1 suffers moved-clock; b1 expires 1 => b1 expires 1; b1 suffers moved-clock
 producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 60000; b1 takes 7@2/1; log 0 2
     | wait 60000 => wait 1000

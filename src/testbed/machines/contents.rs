@@ -1,9 +1,12 @@
 //! Reads a replica's log directly from its disk.
 //!
 //! After a power loss, any part of an unsynced append or truncation may have reached the disk, so a broker's events do
-//! not determine its log. This module shares no code with the broker, and does not affect the machine.
+//! not determine its log. This module shares no code with the broker's log, and does not affect the machine.
+
+use std::ops::Range;
 
 use retrial_history::{BatchAt, TransactionResult, TransactionalBatch};
+use retrial_protocol::batch::Batches;
 use retrial_sim::DiskControl;
 use retrial_types::{Offset, TopicPartition};
 
@@ -44,6 +47,37 @@ pub fn contents_and_transactions(
         }
     }
     (places, of_transactions)
+}
+
+/// Returns the offsets between the start of the first segment and the end of the last that have no record, ascending.
+pub(crate) fn gaps(disk: &DiskControl, partition: &TopicPartition) -> Vec<Range<Offset>> {
+    let mut gaps: Vec<Range<Offset>> = Vec::new();
+    let mut next = None;
+    let mut keep = |kept: Range<Offset>| {
+        if let Some(from) = next.filter(|from| *from < kept.start) {
+            let adjacent = gaps.pop_if(|last| last.end == from);
+            gaps.push(adjacent.map_or(from, |last| last.start)..kept.start);
+        }
+        next = next.max(Some(kept.end));
+    };
+    for (name, _) in segments(disk, partition) {
+        let base = name.split('.').next().and_then(|base| base.parse().ok()).map(Offset);
+        let (Some(base), Ok(bytes)) = (base, disk.read(&format!("{partition}/{name}"))) else {
+            continue;
+        };
+        keep(base..base);
+        for batch in Batches::new(bytes.into()).map_while(Result::ok) {
+            let (base, end) = (batch.header.base_offset, batch.header.next_offset());
+            if i64::from(batch.header.record_count) == end - base {
+                keep(base..end);
+                continue;
+            }
+            let records = batch.records().into_iter().flatten().map_while(Result::ok);
+            records.for_each(|record| keep(record.offset..record.offset + 1));
+            keep(end..end);
+        }
+    }
+    gaps
 }
 
 /// Returns the segments of a partition's log on this disk.

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `machines` | starts, stops and pauses the programs of machines |
 //! | `brokers`, `observe`, `contents` | Retrial's own brokers, their events, and the logs on their disks |
+//! | `archive` | every appended batch, and what each compaction removed |
 //! | `directories`, `copy`, `network` | the files and the host names that real processes see |
 //! | `command`, `printed` | runs a short command; splits output into lines |
 //! | `tuning`, `compile_caches` | makes the starts of programs cheaper |
@@ -12,6 +13,7 @@
 //! | `failures` | failing calls and lookups, and delayed commits |
 //! | `spans` | samples durations |
 
+mod archive;
 mod brokers;
 mod cache;
 mod command;
@@ -29,6 +31,7 @@ mod printed;
 mod spans;
 mod tuning;
 
+pub use archive::is_internal;
 pub use brokers::{BROKER_PORT, Placement, add_brokers, bootstrap};
 pub use cache::{CacheError, cached, cached_across_builds, version_of};
 pub use command::{CommandOutput, run_command, simulate};
@@ -39,7 +42,7 @@ pub use contents::{
 };
 pub use directories::{DirectoriesError, OWN_FILES, TrialDirectories, check_host};
 pub use jvm_options::add_jvm_option;
-pub use machines::{Deployment, Exit, Machines, Order, Program, Status};
+pub use machines::{Archive, Deployment, Exit, Machines, Order, Program, Status};
 pub use network::with_host_names;
 pub use printed::{Lines, StderrTail, Writers, failure, shortened};
 pub use spans::sample;

@@ -3,11 +3,14 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use retrial_env::{BoxFuture, Env, Instant, Lock};
-use retrial_history::{EventId, EventKind, Loss, MachineEvent, NodeName, ProgramEvent, Recorder};
+use retrial_history::{
+    Cleaning, EventId, EventKind, Loss, MachineEvent, NodeName, ProgramEvent, Recorder,
+};
 use retrial_kernel::MachineDisk;
 use retrial_plan::{Command, Environment, Irregularity, SpanRange};
+use retrial_protocol::batch::Batch;
 use retrial_sim::{MachineOptions, World};
-use retrial_types::SortedMap;
+use retrial_types::{SortedMap, TopicPartition};
 use tokio::sync::Notify;
 
 use crate::failures::Failures;
@@ -96,6 +99,15 @@ struct Machine {
 /// The minimum delay before a supervisor restarts a program.
 const MIN_RESTART_DELAY: Duration = Duration::from_millis(1);
 
+/// The past of the partitions of one name. Internal topics have none.
+#[derive(Clone, Default)]
+pub struct Archive {
+    /// Each batch of records that a leader appended, with its `Appended` event. Most trials never decode them.
+    pub batches: Vec<(EventId, Batch)>,
+    /// The compactions that left gaps in a log.
+    pub cleanings: Vec<Cleaning>,
+}
+
 /// Handle to all machines of the trial; cheap to clone.
 #[derive(Clone)]
 pub struct Machines {
@@ -103,13 +115,15 @@ pub struct Machines {
     pub world: World,
     /// The history of the trial.
     pub recorder: Recorder,
+    /// What leaders have appended and cleaners have removed, by partition.
+    pub archives: Arc<Lock<SortedMap<TopicPartition, Archive>>>,
     by_name: Arc<Lock<SortedMap<NodeName, Machine>>>,
 }
 
 impl Machines {
     /// Starts without any machine.
     pub fn new(world: World, recorder: Recorder) -> Self {
-        Machines { world, recorder, by_name: Arc::default() }
+        Machines { world, recorder, archives: Arc::default(), by_name: Arc::default() }
     }
 
     /// Drops the programs of all machines. They hold this handle, and the reference cycle would otherwise leak.

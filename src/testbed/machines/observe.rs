@@ -3,6 +3,7 @@
 use retrial_env::Lock;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use retrial_broker::{Event, Observer};
 use retrial_history::{
     BatchAt, BrokerEvent, GroupChange, LogChange, NodeName, ReplicaChange, TransactionChange,
@@ -80,7 +81,7 @@ impl BrokerRecorder {
     }
 
     fn record(&self, event: Event) {
-        self.machines.record(&self.node, None, event);
+        self.machines.record_of_broker(&self.node, event);
     }
 
     /// True if a step has stopped the machine. Its current task runs until its next await, but reaches neither disk nor
@@ -167,6 +168,17 @@ impl Observer for BrokerRecorder {
             event => event,
         };
         self.record(event);
+    }
+
+    fn observe_append(
+        &self,
+        partition: &TopicPartition,
+        change: LogChange,
+        stored: &dyn Fn() -> Bytes,
+    ) {
+        if !self.has_stopped() {
+            self.machines.record_append(&self.node, partition, change, stored);
+        }
     }
 
     /// Records metadata changes once: every broker reads every record, and only the first reports it.

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use retrial_history::{
     ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, FaultKind, FinalEvent,
-    GroupChange, History, LogChange, LoggedRecord, Loss, MachineEvent, Outcome, PartitionOffset,
-    Phase, ProgramEvent, RecordId, TransactionOutcomes, TrialEvent,
+    GroupChange, History, LogChange, Loss, MachineEvent, Outcome, PartitionOffset, Phase,
+    ProgramEvent, RecordId, TransactionOutcomes, TrialEvent,
 };
 use retrial_plan::EffectKind;
 use retrial_types::{Offset, SortedMap, TopicPartition, node_id};
@@ -30,6 +30,7 @@ impl<'a> Model<'a> {
         for event in &history.events {
             model.apply(event, &mut outputs);
         }
+        model.stored = model.stored_records();
         model.count_outputs(&outputs);
         model.find_unconfirmed();
         model
@@ -54,12 +55,11 @@ impl<'a> Model<'a> {
             unconfirmed: Vec::new(),
             targets: Default::default(),
             copies: HashMap::default(),
-            logged: Default::default(),
+            log_histories: SortedMap::new(),
+            stored: Default::default(),
             equals: HashMap::default(),
             retries: SortedMap::new(),
             producer_events: SortedMap::new(),
-            late: HashMap::default(),
-            last_of_key: HashMap::default(),
             transactions: Transactions::of(history),
             group_of: members.collect(),
             group_logs: SortedMap::new(),
@@ -215,7 +215,9 @@ impl<'a> Model<'a> {
                 let markers = self.transaction_outcomes.markers(partition);
                 let log = FinalLog { start: *start, end: *end, records, event: event.id, markers };
                 self.logs.insert(partition, log);
-                self.track_final_keys(partition, records, event.id);
+            }
+            FinalEvent::LogHistory { partition, records, cleanings } => {
+                self.log_histories.insert(partition, (records, cleanings));
             }
             FinalEvent::Transactions { partition, last_stable, .. } => {
                 self.last_stable.insert(partition, (event.id, *last_stable));
@@ -248,9 +250,7 @@ impl<'a> Model<'a> {
                 if let (Outcome::Ok, Some(partition)) = (outcome, partition)
                     && !self.is_late(event, record, partition, *offset)
                 {
-                    let acked = Acked { record, partition, offset: *offset, event: event.id };
-                    self.track_acked_key(&acked);
-                    self.acked.push(acked);
+                    self.acked.push(Acked { record, partition, offset: *offset, event: event.id });
                 }
             }
             EventKind::Program(ProgramEvent::SentEqual { record, previous, is_other_sender }) => {
@@ -271,7 +271,7 @@ impl<'a> Model<'a> {
             }
             EventKind::Program(ProgramEvent::Hung { how }) => self.hangs.push((event, how)),
             EventKind::Program(ProgramEvent::Waived { record, .. }) => {
-                self.waived.push((self.group_of.get(&*event.node).map(|it| &***it), record));
+                self.waived.push((self.group_of(&event.node), record, event.id));
             }
             EventKind::Program(ProgramEvent::Classified { record, class }) => {
                 self.classes.entry(record).or_default().push(class);
@@ -367,31 +367,15 @@ impl<'a> Model<'a> {
         Some(Output { group, of, record, event: event.id })
     }
 
-    /// Adds each output as an effect: once per committed copy in the logs, or once if retention or compaction has
-    /// removed it.
+    /// Adds each output as an effect, once for each committed copy that Kafka has not lost.
     fn count_outputs(&mut self, outputs: &[Output<'a>]) {
         let has_contract = !self.history.setup.contracts.is_empty();
         if outputs.is_empty() && self.requests.callers.is_empty() && !has_contract {
             return;
         }
         let mut copies: HashMap<&RecordId, Vec<_>> = HashMap::default();
-        for (partition, log) in &self.logs {
-            let counted = log
-                .records
-                .iter()
-                .filter(|it| self.transaction_outcomes.is_visible(partition, it.offset));
-            for (record, offset) in counted.filter_map(|it| Some((it.id.as_ref()?, it.offset))) {
-                copies.entry(record).or_default().push((*partition, offset));
-            }
-        }
-        for acked in self.acked.iter().filter(|acked| acked.offset >= Offset(0)) {
-            let is_removed = self.logs.get(acked.partition).is_some_and(|log| {
-                acked.offset < log.start
-                    || (log.at(acked.offset).is_none() && self.is_superseded(acked))
-            });
-            if is_removed && !self.transactions.may_be_aborted(acked.record) {
-                copies.entry(acked.record).or_insert_with(|| vec![(acked.partition, acked.offset)]);
-            }
+        for record in self.stored.all().filter(|record| record.is_visible() && !record.is_lost()) {
+            copies.entry(record.id).or_default().push(record.place());
         }
         let count = |record: &RecordId| copies.get(record).map_or(0, Vec::len);
         for output in outputs {
@@ -407,22 +391,20 @@ impl<'a> Model<'a> {
     }
 
     fn find_unconfirmed(&mut self) {
-        for (&partition, log) in &self.logs {
-            for LoggedRecord { id, offset, .. } in log.records {
-                if let Some(record) = id
-                    && self.ack_of(record).is_none_or(|acked| acked.offset < Offset(0))
-                    && let Some(sent) = self.sent(record)
-                {
-                    let event = sent.max(self.partitions.last(partition).created());
-                    self.unconfirmed.push(Acked { record, partition, offset: *offset, event });
-                }
-            }
-        }
+        let unconfirmed = self.stored.all().filter(|stored| {
+            self.ack_of(stored.id).is_none_or(|acked| acked.offset < Offset(0))
+                && self.sent(stored.id).is_some()
+        });
+        let located = unconfirmed.map(|stored| {
+            let (partition, offset) = stored.place();
+            Acked { record: stored.id, partition, offset, event: stored.since }
+        });
+        self.unconfirmed = located.collect();
     }
 
     /// True if the acknowledgement is for an earlier topic of the same name, which has since been recreated.
     fn is_late(
-        &mut self,
+        &self,
         event: &Event,
         record: &'a RecordId,
         partition: &TopicPartition,
@@ -430,16 +412,12 @@ impl<'a> Model<'a> {
     ) -> bool {
         let timeline = self.partitions.at(partition, event.id);
         let created = timeline.created();
-        let is_late = self.partitions.is_recreated(partition, timeline)
+        self.partitions.is_recreated(partition, timeline)
             && self.sent.get(record).is_some_and(|&sent| {
                 let mut appended = timeline.appended.until(event.id).iter();
                 sent < created && appended.all(|(_, end)| offset >= *end)
                     || self.is_appended_by_stale_leader(partition, offset, sent, event.id)
-            });
-        if is_late {
-            self.late.insert(record, EventId(created.0 - 1));
-        }
-        is_late
+            })
     }
 
     /// True if only a leader of the deleted topic has appended at this offset between a send and its acknowledgement.
@@ -455,51 +433,5 @@ impl<'a> Model<'a> {
             .filter(|event| Append::of(event).is_some_and(|it| it.has(offset)))
             .peekable();
         appends.peek().is_some() && appends.all(|event| self.partitions.is_stale(event.id))
-    }
-
-    fn track_acked_key(&mut self, acked: &Acked<'a>) {
-        // An aborted record replaces nothing.
-        if self.is_compacted(acked.partition)
-            && !self.transactions.may_be_aborted(acked.record)
-            && let Some(key) = self.key_of(acked.record)
-        {
-            self.track_key(acked.partition, key, acked.offset, acked.event);
-        }
-    }
-
-    /// Tracks the keys of a final log, which may contain records that were never acknowledged.
-    fn track_final_keys(
-        &mut self,
-        partition: &'a TopicPartition,
-        records: &'a [LoggedRecord],
-        event: EventId,
-    ) {
-        if !self.is_compacted(partition) {
-            return;
-        }
-        for record in records {
-            if let Some(key) = record
-                .key
-                .as_deref()
-                .filter(|_| self.transaction_outcomes.is_visible(partition, record.offset))
-            {
-                self.track_key(partition, key, record.offset, event);
-            }
-        }
-    }
-
-    fn track_key(
-        &mut self,
-        partition: &'a TopicPartition,
-        key: &'a str,
-        offset: Offset,
-        event: EventId,
-    ) {
-        let last = self.last_of_key.entry((partition, key)).or_default();
-        // A recreated topic starts at offset 0.
-        let is_other = !self.timelines.partitions.at(partition, event).existed_at(last.0);
-        if is_other || last.1 <= offset {
-            *last = (event, offset);
-        }
     }
 }

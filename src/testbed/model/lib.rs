@@ -13,15 +13,16 @@
 //! | `terms` | the terms of partition leaders, and their waits for replicas |
 //! | `shares` | the locks and acknowledgements of share groups |
 //! | `transactions` | transactions as their programs ran them, and the batches that leaders appended |
-//! | `compaction`, `damage` | the records that compaction may remove, and log corruption |
+//! | `stored`, `fates` | every record that a log has had, and its fate: present, deleted, compacted or lost |
+//! | `damage` | log corruption |
 //! | `clients` | the names of clients that share a process |
 //! | `index` | indexes of events by machine, partition, topic and group |
 //! | `queries` | queries that combine several tables |
 
 mod clients;
-mod compaction;
 mod damage;
 mod effective_ownership;
+mod fates;
 mod fold;
 mod groups;
 mod index;
@@ -30,12 +31,12 @@ mod ownership;
 mod queries;
 mod records;
 mod shares;
+mod stored;
 mod terms;
 mod timelines;
 mod transactions;
 
 pub use clients::{extra_name, is_part_of, machine_of};
-pub use compaction::{covers, has_old_value, may_remove, tombstone_removal};
 pub use damage::{damage_before, is_stopped_by_damage};
 pub use effective_ownership::{EffectiveOwnership, withdrawal};
 pub use groups::{Commit, CommitCall, Join, OffsetWrite, first_after};
@@ -45,6 +46,7 @@ pub use ownership::Ownership;
 pub use queries::{HiddenWork, MissingFinalState};
 pub use records::{Acked, FinalLog, Likeness};
 pub use shares::{RecordLock, ShareGroup};
+pub use stored::{Branch, Compaction, Fate, StoredLog, StoredRecord, StoredRecords};
 pub use terms::Term;
 pub use timelines::{
     Assignment, BrokerState, END, Entry, Leadership, METADATA_TOPIC, MachineState, OFFSETS_TOPIC,

@@ -1,18 +1,19 @@
 //! Defines the tables of a finished history.
 
-use std::{cell::OnceCell, ops::Deref, sync::Arc};
+use std::{ops::Deref, sync::Arc};
 
 use retrial_history::{
-    Event, EventId, FaultKind, History, NodeName, Phase, RecordId, TransactionOutcomes,
+    AppendedRecord, Cleaning, Event, EventId, FaultKind, History, NodeName, Phase, RecordId,
+    TransactionOutcomes,
 };
 use retrial_types::{Offset, SortedMap, TopicPartition};
-use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
+use rustc_hash::FxHashMap as HashMap;
 
 use crate::groups::{Activity, Commit, GroupLog};
 use crate::records::{Acked, FinalLog, Likeness};
-use crate::timelines::Timelines;
 use crate::{effective_ownership::EffectiveOwnerships, shares::ShareGroup};
 use crate::{index::Indexes, terms::Terms, transactions::Transactions};
+use crate::{stored::StoredRecords, timelines::Timelines};
 
 /// In nanoseconds. The runner waits at least this long for a stalled trial before it moves on.
 pub const A_MINUTE: u64 = 60_000_000_000;
@@ -37,8 +38,7 @@ pub struct Model<'a> {
     pub send_ends: Vec<&'a Event>,
     /// The acknowledged sends.
     pub acked: Vec<Acked<'a>>,
-    /// The records that are in a final log, although no response gave their offset. Each has its place in
-    /// that log, and the event of its send, or of the partition's creation if that is later.
+    /// The records that a log has had, although no response gave their offset. Each has the event of its append.
     pub unconfirmed: Vec<Acked<'a>>,
     /// Each client with the partitions to which it has sent, and the acknowledgements that it received from them.
     pub(crate) targets: SortedMap<(&'a NodeName, &'a TopicPartition), Vec<EventId>>,
@@ -46,10 +46,6 @@ pub struct Model<'a> {
     pub retries: SortedMap<&'a NodeName, Vec<&'a Event>>,
     /// The events at which `initTransactions()` returned or a simulated producer finished, by machine.
     pub producer_events: SortedMap<&'a NodeName, Vec<&'a Event>>,
-    /// Records that were acknowledged after their topic had been recreated, each with an event before the recreation.
-    pub(crate) late: HashMap<&'a RecordId, EventId>,
-    /// The last visible record of each key, in partitions of compacted topics.
-    pub(crate) last_of_key: HashMap<(&'a TopicPartition, &'a str), (EventId, Offset)>,
     /// Transactions, as their programs ran them.
     pub transactions: Transactions<'a>,
 
@@ -102,11 +98,13 @@ pub struct Model<'a> {
 
     /// The final logs, as read back at the end of the trial.
     pub logs: SortedMap<&'a TopicPartition, FinalLog<'a>>,
-    /// Their records. Few checks need the set, so it is filled on first use.
-    pub(crate) logged: OnceCell<HashSet<RecordId>>,
-    /// The committed copies of each record in them, if the trial has outputs. A removed record counts once.
+    /// The appended records and the cleanings of the partitions whose final logs do not show them all.
+    pub(crate) log_histories: SortedMap<&'a TopicPartition, (&'a [AppendedRecord], &'a [Cleaning])>,
+    /// Every record that a log has had, with its fate.
+    pub stored: StoredRecords<'a>,
+    /// The committed copies of each record that Kafka has not lost, if the trial has outputs.
     pub(crate) copies: HashMap<&'a RecordId, Vec<(&'a TopicPartition, Offset)>>,
-    /// How transactions ended in these logs.
+    /// How transactions ended in the final logs.
     pub transaction_outcomes: TransactionOutcomes<'a>,
     /// The final last stable offset of each log with transactions, and the event that reports it.
     pub last_stable: SortedMap<&'a TopicPartition, (EventId, Offset)>,
@@ -127,8 +125,8 @@ pub struct Model<'a> {
     pub(crate) cut_offs: Vec<&'a Event>,
     /// The first setup failure.
     pub setup_failure: Option<&'a Event>,
-    /// The records for which nothing is owed, by the group that is excused; `None` stands for all groups.
-    pub waived: Vec<(Option<&'a str>, &'a RecordId)>,
+    /// The records for which nothing is owed: the group that is excused, or `None` for all, the record and the event.
+    pub waived: Vec<(Option<&'a str>, &'a RecordId, EventId)>,
     /// The classes of each record in the contracts that split its topic.
     pub(crate) classes: HashMap<&'a RecordId, Vec<&'a str>>,
     /// The real programs that stopped working, each with the event and its description.

@@ -54,9 +54,4 @@ impl<'a> FinalLog<'a> {
         let last = self.records.partition_point(|record| record.offset < to);
         &self.records[first..last.max(first)]
     }
-
-    /// True if the record that was at this offset is gone, and neither retention nor compaction can have removed it.
-    pub fn has_replaced(&self, offset: Offset, record: Option<&RecordId>) -> bool {
-        offset >= self.end || self.at(offset).is_some_and(|there| there.id.as_ref() != record)
-    }
 }

@@ -1,7 +1,7 @@
 //! Exemptions: the cases that a guarantee or invariant excludes because Kafka makes no promise about them.
 //!
-//! Each exemption applies only to its stated scope, never to a whole trial. A verdict counts the exemptions that it
-//! used.
+//! Each exemption applies only to its stated scope, never to a whole trial. It needs an event that affected what it
+//! excludes: a setting alone is never enough. A verdict counts the exemptions that it used.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -43,16 +43,19 @@ macro_rules! exemptions {
 exemptions! {
     // Exemptions from guarantees.
 
-    /// A later record in a compacted partition has the same key.
+    /// A cleaning removed the record, because a later one has the same key. A group is excused only if that happened before it
+    /// came to the record.
     SupersededByCompaction { scope: "one record", source: "cleanup.policy=compact; LogCleaner" }
-    /// The record is a tombstone, and compaction has kept it for delete.retention.ms.
+    /// The record is a tombstone, and a cleaning removed it after delete.retention.ms.
     TombstoneExpired { scope: "one record", source: "delete.retention.ms; KIP-534" }
     /// Retention or an operator deleted the record, or its topic. Retention goes by the timestamps of records, so if a
     /// producer sets `timestamp`, no deletion by retention in its topic counts as too early.
     DeletedByPolicy { scope: "one record", source: "retention.ms, retention.bytes; DeleteRecords (KIP-107)" }
-    /// The record was deleted before the group first read its partition.
+    /// The record was deleted before the group first read its partition, which is not one that was added or recreated
+    /// after the group had started.
     DeletedBeforeStart { scope: "one record", source: "auto.offset.reset=earliest starts at the log start offset" }
-    /// The record was sent with acks=0, so no broker acknowledged it.
+    /// The record was sent with acks=0, so no broker acknowledged it. A group owes it all the same once it has received it or
+    /// committed past it.
     AcksZero { scope: "one record", source: "acks=0 in ProducerConfig" }
     /// A step made the record one that a program may skip, or made a service reject its request for good.
     Waived { scope: "one record", source: "RFC 9110, section 15.5; errors.tolerance in KIP-298" }
@@ -63,7 +66,7 @@ exemptions! {
     AfterReadBack { scope: "one record or transaction", source: "a fetch returns records only up to the current high watermark" }
     /// Kafka lost the record. acked-records-survive and the at-least-once guarantees report that loss.
     LostByKafka { scope: "one record", source: "acks=1, unclean.leader.election.enable (KIP-106), flush.messages" }
-    /// The record was sent after the commit and was assigned an offset that a truncation had freed.
+    /// The record was appended after the commit, at an offset that a truncation or a recreated topic had freed.
     OffsetReused { scope: "one record and one commit", source: "KIP-101, KIP-320" }
     /// A consumer that uses assign() was not assigned the partition, or started after the record.
     OutsideAssignment { scope: "one record", source: "KafkaConsumer.assign" }
@@ -87,8 +90,7 @@ exemptions! {
     ApplicationResend { scope: "one record", source: "KafkaProducer, on enable.idempotence" }
     /// The program aborted the transaction before the record had left its client.
     AbortedByProgram { scope: "one record", source: "TransactionAbortedException (KIP-654)" }
-    /// The outcome of the send is unknown, and a log has since lost or deleted an unacknowledged record that may have
-    /// been this one.
+    /// The program ended before it got a response. A leader had appended the record, and Kafka has lost it since.
     AppendUnconfirmed { scope: "one record", source: "a leader appends before it responds (ReplicaManager.appendRecords)" }
     /// Every attempt of the request was rejected or got no response, so it is not owed.
     NotAccepted { scope: "one request", source: "RFC 9110, section 15.3: only a status from 200 to 299 accepts a request" }

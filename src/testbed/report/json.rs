@@ -172,8 +172,19 @@ struct BasisLine {
     faults_missed: u64,
     /// The number of items that each exemption excluded.
     excluded: BTreeMap<String, u64>,
+    /// Each excluded item. The guarantees about the cluster's internal state only count them.
+    exclusions: Vec<ExclusionLine>,
     /// A limitation of what could be observed.
     caveat: Option<&'static str>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct ExclusionLine {
+    exemption: String,
+    /// The id of the event that made the exemption apply, as in `--trace`.
+    event: u32,
+    /// The id of the excluded record, such as `shop#17`, if the item is a record.
+    record: Option<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -338,15 +349,21 @@ fn expectation<'a>(trial: &'a Trial, judgement: &'a ExpectationResult) -> What<'
 
 fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
     match verdict {
-        Verdict::Holds { examined, unit, under, excluded, caveat } => {
+        Verdict::Holds { examined, unit, under, excluded, exclusions, caveat } => {
             let faults = under.survived.iter();
             let faults = faults.map(|(kind, count)| (kind.to_string().replace(' ', "-"), *count));
+            let exclusions = exclusions.iter().map(|exclusion| ExclusionLine {
+                exemption: exclusion.exemption.to_string(),
+                event: exclusion.event.0,
+                record: exclusion.record.as_ref().map(ToString::to_string),
+            });
             let basis = BasisLine {
                 checked: *examined,
                 unit,
                 faults: faults.collect(),
                 faults_missed: under.missed,
                 excluded: excluded.iter().map(|(name, count)| (name.to_string(), *count)).collect(),
+                exclusions: exclusions.collect(),
                 caveat: *caveat,
             };
             ResultLine {

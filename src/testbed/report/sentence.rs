@@ -201,6 +201,7 @@ sentences! {
         Committed { group, partition, offset: Some(offset) } "{group} committed {offset} of {partition} at the end";
         Committed { group, partition } "{group} committed nothing of {partition}";
         Group { group, state } "{group} is {state} at the end";
+        LogHistory { partition, records } "{partition} has had {} in all", count(records.len(), "record");
         Leaderless { partition } "{partition} has no leader at the end";
         State { expectation, result: Err(why) } "the state for expectation {} is unknown: {why}", expectation + 1;
         State { expectation, is_reference: true } "reads the state for expectation {} without faults", expectation + 1;

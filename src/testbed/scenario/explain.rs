@@ -397,7 +397,7 @@ mod tests {
     #[test]
     fn every_exemption_is_listed_and_explained_with_scope_and_source() {
         let text = explain("superseded-by-compaction").unwrap();
-        assert!(text.contains("compacted partition") && text.contains("LogCleaner"), "{text}");
+        assert!(text.contains("the same key") && text.contains("LogCleaner"), "{text}");
         let list = vocabulary(100);
         for exemption in Exemption::ALL {
             let text = explain(&exemption.to_string()).unwrap();

@@ -22,7 +22,7 @@
 //! b2 finds 0..2 0             the batches on its disk
 //! b2 boots
 //! b2 votes b1 3               for this candidate, in epoch 3
-//! b1 compacts 2
+//! b1 compacts 2 without 0
 //! b1 recognises 2             a retry of the batch at this offset
 //! b1 expires 3                retention deletes what is before this
 //! shop is-rejected shop#1 NotEnoughReplicasException   (or another error; `orders-0@shop#1` names the partition)
@@ -33,8 +33,8 @@
 use std::sync::Arc;
 
 use retrial_history::{
-    BatchAt, BrokerEvent, ClusterEvent, ElectionKind, FinalEvent, LogChange, MachineEvent,
-    NodeName, PartitionChange, Phase, ReplicaChange, TrialEvent,
+    BatchAt, BrokerEvent, Cleaning, ClusterEvent, ElectionKind, FinalEvent, LogChange,
+    MachineEvent, NodeName, PartitionChange, Phase, ReplicaChange, TrialEvent,
 };
 use retrial_types::TopicPartition;
 
@@ -172,7 +172,12 @@ impl Script {
         if let Some(change) = change_of_replica(verb, words, self.topic_id(&of, words)) {
             self.event(node, change.of(of));
         } else if let Some(change) = change_of_log(verb, words) {
-            self.event(node, change.of(of));
+            self.event(node, change.of(of.clone()));
+            if let ("compacts", [_, "without", gaps @ ..]) = (verb, words) {
+                let gaps = gaps.iter().map(|word| offset(word)..offset(word) + 1).collect();
+                let cleaning = Cleaning { event: self.find(|_| true), gaps };
+                self.log_histories.entry(of).or_default().1.push(cleaning);
+            }
         } else if matches!(verb, "writes" | "copies") {
             let is_appended = verb == "writes" && of.topic.as_str() != "__cluster_metadata";
             for batch in batches(words) {

@@ -19,10 +19,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use retrial_history::{
-    BrokerEvent, ClientEvent, CommitKind, Delivery, EventId, EventKind, Failure, FaultKind,
-    FinalEvent, GroupChange, GroupSetup, History, LoadedOffsets, LogChange, LoggedRecord, Loss,
-    MachineEvent, NodeName, Outcome, PROGRAM_FAILED, PartitionOffset, ProducerSetup, ProgramEvent,
-    RecordId, Recorder, RemovalReason, Setup, TopicSetup, TrialEvent,
+    AppendedRecord, BrokerEvent, Cleaning, ClientEvent, CommitKind, Delivery, EventId, EventKind,
+    Failure, FaultKind, FinalEvent, GroupChange, GroupSetup, History, LoadedOffsets, LogChange,
+    LoggedRecord, Loss, MachineEvent, NodeName, Outcome, PROGRAM_FAILED, PartitionOffset,
+    ProducerSetup, ProgramEvent, RecordId, Recorder, RemovalReason, Setup, TopicSetup, TrialEvent,
 };
 use retrial_types::{Offset, Timestamp, TopicPartition};
 
@@ -54,6 +54,7 @@ pub fn history_of(text: &str) -> History {
         leader: None,
         isr: Vec::new(),
         deleted: Vec::new(),
+        log_histories: BTreeMap::new(),
         keys: [("compacts-orders", u64::MAX), ("has-keys", 2)]
             .into_iter()
             .find(|it| has_flag(text, it.0))
@@ -80,6 +81,9 @@ pub fn history_of(text: &str) -> History {
             "left" => script.left(&words[1..]),
             _ => script.line(&words),
         }
+    }
+    for (partition, (records, cleanings)) in std::mem::take(&mut script.log_histories) {
+        script.trial(FinalEvent::LogHistory { partition, records, cleanings });
     }
     script.recorder.finish()
 }
@@ -112,6 +116,7 @@ fn setup(text: &str) -> Setup {
         syncs_each_append: has_flag(text, "syncs-each-append"),
         tombstone_retention: Some(Duration::from_secs(60)),
         retention: has_flag(text, "keeps-a-minute").then_some(Duration::from_secs(60)),
+        changed_by: Vec::new(),
         deleted_before: has_flag(text, "deletes-before-1").then_some(Offset(1)),
         has_chosen_timestamps: false,
     };
@@ -177,6 +182,8 @@ pub(crate) struct Script {
     pub(crate) isr: Vec<NodeName>,
     /// The topic of each deletion so far.
     pub(crate) deleted: Vec<String>,
+    /// The appends that name their record, and the compactions that have removed records.
+    pub(crate) log_histories: BTreeMap<TopicPartition, (Vec<AppendedRecord>, Vec<Cleaning>)>,
     /// The step that causes the events.
     cause: Option<EventId>,
     /// The number of different keys, if records have one.
@@ -352,6 +359,7 @@ impl Script {
                 let PartitionOffset { partition, offset: end } = reach(words[0]);
                 self.event(node, LogChange::Recovered { end, cut_bytes: 1 }.of(partition));
             }
+            // `appends 3 shop#7` also names the record, in case no client sees it.
             "appends" => {
                 let PartitionOffset { partition, offset } = reach(words[0]);
                 let appended = LogChange::Appended {
@@ -363,7 +371,13 @@ impl Script {
                     base_sequence: 0,
                     transaction: None,
                 };
-                self.event(node, appended.of(partition));
+                self.event(node, appended.of(partition.clone()));
+                if let Some(id) = words.get(1).map(|id| id.parse().unwrap()) {
+                    let append = self.find(|_| true);
+                    let record =
+                        AppendedRecord { append, offset, id, key: None, is_tombstone: false };
+                    self.log_histories.entry(partition).or_default().0.push(record);
+                }
             }
             "is-done" => {
                 let abandoned = words.first().map_or(0, |number| number.parse().unwrap());

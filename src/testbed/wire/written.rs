@@ -269,6 +269,7 @@ impl Written {
                 syncs_each_append: false,
                 tombstone_retention: None,
                 retention: None,
+                changed_by: Vec::new(),
                 deleted_before: None,
                 has_chosen_timestamps: false,
             });

@@ -1,6 +1,7 @@
 //! One partition on this broker: its log, its replica, its waiting requests, and flushing.
 
 use retrial_events::TransactionPart;
+use retrial_protocol::batch::{assign, set_log_append_time};
 use std::{
     ops::{Deref, DerefMut},
     sync::atomic::Ordering,
@@ -337,7 +338,7 @@ impl Partition {
             producer_epoch: header.producer_epoch.0,
             marker: batch.marker().map(|marker| (marker.result, marker.coordinator_epoch)),
         };
-        self.observe(LogChange::Appended {
+        let change = LogChange::Appended {
             base_offset: info.first_offset,
             records: count(info.first_offset, info.last_offset),
             epoch: leader_epoch.0,
@@ -345,7 +346,16 @@ impl Partition {
             producer_id: header.producer_id.0,
             base_sequence: header.base_sequence.0,
             transaction: header.attributes.is_transactional().then_some(part),
-        });
+        };
+        let stored = || {
+            let mut bytes = batch.bytes().to_vec();
+            assign(&mut bytes, info.first_offset, leader_epoch);
+            if info.log_append_time != Timestamp::NONE {
+                set_log_append_time(&mut bytes, info.log_append_time);
+            }
+            bytes.into()
+        };
+        self.shared.context.events.observe_append(&self.id, change, &stored);
     }
 
     /// Reports a change of the log.

@@ -494,6 +494,7 @@ const REPEATED: &str = "
     billing/1 starts 0 committed
     billing/1 polls 0
     billing/1 processes 0
+    b1 writes O 0 0
     b1 accepts billing/1 orders-0@1
     billing/1 ends
     b1 forgets orders-0
@@ -784,15 +785,15 @@ const LOST: &str = "
     c deletes orders
     c makes b3
     shop sends shop#0
-    b1 writes 0 0
+    b1 appends 0 shop#0
     shop is-acked 0=shop#0
     billing/1 polls 0
     till acks 0=till#0
     log 0=till#0
     = holds orders acked-records-survive offsets-agree
-    * b1 writes 0 0 => b1 writes 0 0; b3 writes 0 0
+    * b1 appends 0 shop#0 => b1 appends 0; b3 appends 0 shop#0
     = violated orders acked-records-survive offsets-agree
-    * b1 writes 0 0 => b1 leads 1@0; b1 writes 0 1
+    * b1 appends 0 => b1 leads 1@0; b1 appends 0
     = violated orders acked-records-survive offsets-agree
 
     # a client held a record back that was gone from the log when its program got it

@@ -249,12 +249,14 @@ const CASES: &str = "
     = offsets-reset billing no-skip 0@1 0@2 0@3
 
     # a commit is about the records that were there then, and not about those that took their places
+    b1 writes 0..1 0
     shop acks 0..1
     billing/1 starts 0 reset-to-earliest
     billing/1 polls 0..1
     billing/1 processes 0..1
     b1 accepts billing/1 orders-0@2
     b1 loses-power
+    b1 writes 0..1 1
     till acks 0=till#0 1=till#1
     log 0=till#0 1=till#1
     = holds billing no-commit-passes-unprocessed

@@ -22,9 +22,9 @@ const CASES: &str = "
     c makes b1
     shop acks 0..1
     eraser acks 2=eraser#0
-    b1 compacts 3
+    b1 compacts 3 without 0
     wait 60000
-    b1 compacts 3
+    b1 compacts 3 without 0 2
     log 1 end=3
     = holds orders acked-records-survive
     ! holds: 1 record checked without faults; 1 excluded (superseded-by-compaction); 1 excluded (tombstone-expired)
@@ -97,13 +97,18 @@ const CASES: &str = "
     = violated billing surviving-records-processed
 
     # an offset that a later record got
+    b1 appends 0
     billing/1 starts 0 reset-to-earliest
     billing/1 commits 1
+    b2 appends 0
     shop acks 0
     log 0
     = holds billing no-commit-passes-unprocessed
     ! holds: 1 commit checked without faults; 1 excluded (offset-reused)
-    * billing/1 commits 1; shop acks 0 => shop acks 0; billing/1 commits 1
+    * billing/1 commits 1; b2 appends 0 => b2 appends 0; billing/1 commits 1
+    = violated billing no-commit-passes-unprocessed
+    Without a truncation, the commit is past the end of the log.
+    * b1 appends 0 =>
     = violated billing no-commit-passes-unprocessed
 
     # a reader
@@ -198,12 +203,12 @@ const CASES: &str = "
     shop acks 0
     shop sends shop#1 shop#2
     shop is-rejected shop#1 TransactionAbortedException
-    b1 appends 1
+    b1 appends 1 shop#2
     shop crashes
     log 0
     = holds shop writes-accepted
     ! holds: 1 send checked under 1 client crash; 1 excluded (aborted-by-program); 1 excluded (append-unconfirmed)
-    * b1 appends 1 =>
+    * b1 appends 1 shop#2 =>
     = violated shop writes-accepted
     * TransactionAbortedException => TimeoutException
     = violated shop writes-accepted";

@@ -209,8 +209,8 @@ const ORDER: &str = "
     * gives-up-on shop#0 => gives-up-on ?@shop#0
     * log => log orders-1@
     = holds orders partition-order
-    Records that are gone since may be the missing one, or the later one.
-    * 0=till#0 1=shop#1 => 1=shop#1
+    It is no gap if the record was deleted since, or if the later one never was in the log.
+    * log 0=till#0 1=shop#1 => b1 appends 0 shop#0; log 1=shop#1 start=1
     = holds orders partition-order
     * 0=till#0 1=shop#1 => 0=till#0 1=till#1
     = unknown orders partition-order

@@ -255,8 +255,8 @@ const UNKNOWN: &str = "
     = unknown orders no-duplicate-append
     * log 0..2 => log 0..1
     = holds orders no-duplicate-append
-    * log 0..2 => log 2
-    = holds orders no-duplicate-append
+    * log 0..2 => log 2 start=2
+    = unknown orders no-duplicate-append
 
     # a library may drop records that never leave it
     shop-is-a-program

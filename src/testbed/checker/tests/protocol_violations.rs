@@ -144,9 +144,9 @@ fn unexplained_anomalies_are_attributed_to_their_component() {
         deletes-before-1
         shop acks 0..2
         b1 expires 1
-        log 0..2
+        log 1..2 start=1
         = holds shop acked-records-survive
-        * b1 expires 1 => b1 expires 2
+        * b1 expires 1; log 1..2 start=1 => b1 expires 2; log 2 start=2
         = deleted-early shop acked-records-survive 0@1
 
         # a member starts past the group's committed offset

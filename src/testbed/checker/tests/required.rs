@@ -51,11 +51,11 @@ const CASES: &str = "
     shop opens
     shop acks 5
     shop ends abort
-    b1 compacts 7
+    b1 compacts 7 without 0 5
     b1 holds orders-0 7 7@0..1 7@2:commit 8@3 8@4:commit 7@6:abort
     log 1 3=eraser#0 end=7
     = holds shop transactions-atomic acked-records-survive
-    * b1 compacts 7 => b1 compacts 5
+    * b1 compacts 7 without 0 5 => b1 compacts 5 without 0
     = violated shop acked-records-survive
     * eraser ends commit => eraser ends abort
     * 4:commit => 4:abort
@@ -72,18 +72,43 @@ const CASES: &str = "
     b1 accepts billing/1 orders-0@2
     billing/1 ends
     eraser acks 2=eraser#0
-    b1 compacts 3
+    b1 compacts 3 without 0
     wait 60000
-    b1 compacts 3
+    b1 compacts 3 without 0 2
     log 1 end=3
     = deleted-before-read billing processed-at-least-once 0@2
     - b1 compacted orders-0, where 2 had no value
     = excluded eraser acked-records-survive
     = holds billing committed-reads-stable
     * billing/1 polls 0..1; billing/1 processes 0..1 => billing/1 polls 1; billing/1 processes 1
+    = committed-before-processing billing processed-at-least-once 0@0
+    * billing/1 polls 0..1; billing/1 processes 0..1; b1 accepts billing/1 orders-0@2; billing/1 ends =>
+    * log 1 => billing/1 polls 1; billing/1 processes 1; log 1
     = holds billing processed-at-least-once
     * wait 60000 => wait 1000
     = removed-by-compaction eraser acked-records-survive 0@2
+
+    # compaction excuses a record only if the group had not passed it
+    compacts-orders
+    c makes b1
+    shop acks 0
+    billing/1 starts 0 reset-to-earliest
+    billing/1 polls 0
+    billing/1 crashes
+    till acks 1=till#0
+    b1 compacts 2 without 0
+    billing/1 starts 0 committed
+    billing/1 polls 1
+    billing/1 processes 1
+    log 1
+    = holds billing processed-at-least-once
+    * billing/1 crashes => billing/1 commits 1; billing/1 crashes
+    = violated billing processed-at-least-once
+    * starts 0 committed => starts 1 committed
+    = violated billing processed-at-least-once
+    * b1 compacts 2 without 0 =>
+    * log 1 => log 0..1
+    = violated billing processed-at-least-once
 
     # what was deleted before a group began is reported with the verdict
     c makes b1

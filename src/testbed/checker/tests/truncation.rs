@@ -102,14 +102,15 @@ const CASES: &str = "
     It is past them even if it receives nothing more.
     * billing/1 polls 4..5 =>
     = unclean-election billing no-skip 0@2 0@3
-    A member that has ended or gone back has merely not reached them.
     * billing/1 polls 4..5 => billing/1 ends
-    = holds billing no-skip
+    = unclean-election billing no-skip 0@2 0@3
+    A member that has gone back has merely not reached them.
     * billing/1 polls 4..5 => billing/1 starts 2 log-truncated
     = holds billing no-skip
     * billing/1 polls 4..5 => billing/1 starts 4 committed; billing/1 starts 2 log-truncated
     = holds billing no-skip
     A gap in the lost part of the log, such as a transaction marker, hid none of the new records.
+    * shop acks 0..3 => shop acks 0..1 3
     * billing/1 polls 0..3 => billing/1 polls 0..1 3
     * billing/1 polls 4..5 => billing/1 starts 2 log-truncated; billing/1 polls 2..5
     = holds billing no-skip

@@ -34,26 +34,26 @@ const LEFT: &str = "
 
     # a record that is gone from the log was sent
     shop sends shop#0
-    b1 appends 0
+    b1 appends 0 shop#0
     shop crashes
     shop acks 1
     log 1 start=1
     = holds shop writes-accepted
-    * b1 appends 0 => b1 appends 0; shop sends shop#7
+    * b1 appends 0 shop#0 => b1 appends 0 shop#0; shop sends shop#7
     = never-sent shop writes-accepted
     ! shop#7 never left the client
-    * b1 appends 0 => shop is-acked 0=till#0; b1 appends 0
+    * b1 appends 0 shop#0 => shop is-acked 0=till#0; b1 appends 0
     = never-sent shop writes-accepted
 
     # so was one whose offset a later leader used again
     shop sends shop#0
-    b1 appends 0
+    b1 appends 0 shop#0
     shop crashes
     b2 appends 0
     till acks 0=till#0
     log 0=till#0
     = unknown shop writes-accepted
-    * b1 appends 0 =>
+    * b1 appends 0 shop#0 =>
     = never-sent shop writes-accepted
     ";
 

@@ -57,7 +57,7 @@ pub(crate) fn why_output_missing(
 
 /// Returns how a record was lost that its client considered delivered, if it was.
 pub(crate) fn why_acked_in_vain(case: &Case<'_>, output: &RecordId) -> Option<Reason> {
-    let acked = case.ack_of(output).filter(|acked| !case.is_in_log(acked))?;
+    let acked = case.ack_of(output).filter(|acked| case.is_lost(acked))?;
     if acked.offset.0 < 0 {
         let setup = case.history.setup.producers.get(&output.producer)?;
         let says =

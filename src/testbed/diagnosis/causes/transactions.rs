@@ -27,7 +27,7 @@ pub(crate) fn why_visible(
                 let id = transaction.transactional_id;
                 let says = format!("{node} became the producer with transactional.id {id}");
                 let may_forget = case.partitions.have_deletions()
-                    || may_forget_producer(case, partition, case.history.event(late).at);
+                    || may_forget_producer(case, partition, case.history.event(late).at, late);
                 let cause = if may_forget { Cause::ProducerForgotten } else { Cause::LateAppend };
                 Some((cause, event, says))
             }

@@ -71,7 +71,7 @@ pub(crate) fn why_unprocessed<'a>(
             // A commit of an earlier record at this offset was not premature, even if no election is known.
             let is_reused = timeline
                 .reuse_of(place.1, commit.event)
-                .is_some_and(|append| append < required.acked.event);
+                .is_some_and(|append| append <= required.acked.event);
             if lost.is_some() || is_reused {
                 let cause = Some(lost.map_or(Cause::Unexplained, |lost| lost.cause));
                 return (Missed { cause, replaced: true, ..missed }, None);
@@ -96,7 +96,7 @@ pub(crate) fn why_lost_first(
     }
     let Acked { record, partition, offset, event } = *required.acked;
     let Reason { cause, why } = match case.transactions.of_record(record) {
-        Some(transaction) if case.is_in_log(required.acked) => {
+        Some(transaction) if !required.stored.is_lost() => {
             why_aborted_despite_commit(case, transaction)
         }
         _ => why_lost(case, partition, offset, event).reason,
@@ -185,7 +185,7 @@ pub(super) fn why_passed(
     delivered: Option<EventId>,
     commit: &Commit<'_>,
 ) -> Cause {
-    let timeline = case.partitions.last(place.0);
+    let timeline = case.partitions.at(place.0, commit.event);
     let passed = Some(commit.event);
     if lost_by_reset(case, group, place, timeline, delivered, passed).is_some() {
         return Cause::ResetToLatest;

@@ -186,11 +186,11 @@ pub(super) fn commit_ahead(
     group: &str,
     anomaly: &CommitAhead<'_>,
 ) -> Vec<Violation> {
-    let CommitAhead { partition, commit, offsets } = anomaly;
+    let CommitAhead { partition, commit, records } = anomaly;
     let mut by_cause: SortedMap<Cause, (Vec<Offset>, Reason)> = SortedMap::new();
-    for offset in offsets.iter().copied() {
-        let id = case.logs[partition].at(offset).and_then(|record| record.id.as_ref());
-        let entry = case.consumption.entry(group, partition, offset, id);
+    for record in records {
+        let offset = record.offset;
+        let entry = case.consumption.entry(group, partition, offset, Some(record.id));
         let reason = why_committed(case, group, (partition, offset), entry, commit);
         by_cause.entry(reason.cause).or_insert((Vec::new(), reason)).0.push(offset);
     }

@@ -1,19 +1,28 @@
-//! Describes anomalies of the final logs.
+//! Describes anomalies of the logs.
 
 use retrial_guarantees::{
-    AppendedOutOfOrder, DeletedEarly, DuplicateAppend, KeySplit, Logged, LostWrite, Place,
-    SequenceGap,
+    AppendedOutOfOrder, DeletedEarly, DuplicateAppend, KeySplit, LostWrite, Place, SequenceGap,
 };
-use retrial_history::{Event, RecordId};
+use retrial_history::{Event, EventId, RecordId};
 use retrial_invariants::{Evidence, GroupedViolations, Violation, at, deleted_too_early};
-use retrial_model::Acked;
+use retrial_model::{Acked, Fate, StoredRecord};
 use retrial_plan::{Cause, RecordAt};
 
 use crate::case::Case;
 use crate::causes::{Loss, why_duplicated, why_lost, why_out_of_order, wiped};
 
-pub(super) fn place_of(record: Logged<'_>) -> RecordAt {
-    at(record.place.0, record.place.1)
+fn place_of(record: &StoredRecord<'_>) -> RecordAt {
+    at(record.partition, record.offset)
+}
+
+/// Returns an event at which the logs had these records: the final read if all are left, and otherwise the last append.
+pub(super) fn held_at(case: &Case<'_>, records: &[&StoredRecord<'_>]) -> EventId {
+    let is_left = records.iter().all(|record| record.fate == Fate::Present);
+    let event = |record: &&StoredRecord<'_>| match is_left {
+        true => case.logs[record.partition].event,
+        false => record.since,
+    };
+    records.iter().map(event).max().unwrap_or_default()
 }
 
 /// Describes the content of a log at the offset where a record was expected.
@@ -27,7 +36,8 @@ pub(super) fn actual_content((partition, offset): Place<'_>, there: Option<&Reco
 pub(super) fn lost(case: &Case<'_>, all: &[LostWrite<'_>]) -> Vec<Violation> {
     let mut grouped = GroupedViolations::new();
     for &Acked { record, partition, offset, event } in all.iter().map(|it| it.acked) {
-        let log = case.logs.get(partition);
+        let is_deleted = case.partitions.at(partition, event).is_deleted();
+        let log = case.logs.get(partition).filter(|_| !is_deleted);
         let wipe = log.is_none().then(|| wiped(case, partition, event)).flatten();
         let Loss { reason, by } = wipe.unwrap_or_else(|| why_lost(case, partition, offset, event));
         let place = at(partition, offset);
@@ -56,7 +66,7 @@ pub(super) fn duplicates(case: &Case<'_>, all: &[DuplicateAppend<'_>]) -> Vec<Vi
     let mut grouped = GroupedViolations::new();
     for &DuplicateAppend { first, again } in all {
         let id = again.id;
-        let partition = again.place.0;
+        let partition = again.partition;
         let retry = case.retry_of(id, partition);
         let [one, other] = [first, again].map(place_of);
         let key = (partition, first.id == id, retry.map(|event| event.id));
@@ -64,7 +74,7 @@ pub(super) fn duplicates(case: &Case<'_>, all: &[DuplicateAppend<'_>]) -> Vec<Vi
             let what = format!("{} is at {one} and at {other}", first.id);
             Violation::new("duplicate", what, why_duplicated(case, [first.id, id], retry))
                 .because(
-                    case.logs[&partition].event,
+                    held_at(case, &[first, again]),
                     format!("the log holds it at {one} and {other}"),
                 )
                 .of([other])
@@ -76,7 +86,7 @@ pub(super) fn duplicates(case: &Case<'_>, all: &[DuplicateAppend<'_>]) -> Vec<Vi
 pub(super) fn out_of_order(case: &Case<'_>, all: &[AppendedOutOfOrder<'_>]) -> Vec<Violation> {
     let mut grouped = GroupedViolations::new();
     for anomaly @ &AppendedOutOfOrder { late, overtaking } in all {
-        let partition = late.place.0;
+        let partition = late.partition;
         let (cause, retry) = why_out_of_order(case, partition, late.id, overtaking.id);
         let key = (partition, &*late.id.producer, cause, retry.map(|event| event.id));
         grouped.add(key, place_of(late), || overtaken(case, anomaly, cause, retry));
@@ -95,8 +105,8 @@ fn overtaken(
     cause: Cause,
     retry: Option<&Event>,
 ) -> Violation {
-    let Logged { place: (partition, offset), id } = anomaly.late;
-    let Logged { place: (_, before), id: first } = anomaly.overtaking;
+    let StoredRecord { partition, offset, id, .. } = *anomaly.late;
+    let StoredRecord { offset: before, id: first, .. } = *anomaly.overtaking;
     let original = original(id, cause);
     let what = format!("{original} was sent before {first} but follows it in {partition}");
     let sent = [&original, first].into_iter().chain((cause == Cause::Resent).then_some(id));
@@ -110,7 +120,7 @@ fn overtaken(
         .of([at(partition, offset)])
         .with(sent)
         .with(retry.map(|event| Evidence::new(event.id, format!("{} {did}", event.node))))
-        .because(case.logs[&partition].event, holds)
+        .because(held_at(case, &[anomaly.late, anomaly.overtaking]), holds)
 }
 
 pub(super) fn gaps(all: &[SequenceGap<'_>]) -> Vec<Violation> {
@@ -133,8 +143,8 @@ pub(super) fn gaps(all: &[SequenceGap<'_>]) -> Vec<Violation> {
 pub(super) fn split_keys(case: &Case<'_>, all: &[KeySplit<'_>]) -> Vec<Violation> {
     let mut grouped = GroupedViolations::new();
     for &KeySplit { key, home, other } in all {
-        let first = home.place.0;
-        let second = other.place.0;
+        let first = home.partition;
+        let second = other.partition;
         let place = place_of(other);
         grouped.add((first, second), place.clone(), || {
             let here = format!("and {}, with the same key, in {place}", other.id);
@@ -143,8 +153,11 @@ pub(super) fn split_keys(case: &Case<'_>, all: &[KeySplit<'_>]) -> Vec<Violation
                 format!("key {key} is in {first} and in {second}"),
                 Cause::KeyMoved,
             )
-            .because(case.logs[&first].event, format!("key {key} is at {}", place_of(home)))
-            .because(case.logs[&second].event, here)
+            .because(
+                held_at(case, &[home]).min(held_at(case, &[home, other])),
+                format!("key {key} is at {}", place_of(home)),
+            )
+            .because(held_at(case, &[home, other]), here)
             .of([place])
         });
     }

@@ -1,19 +1,23 @@
 //! Describes anomalies of polls, and of the order in which a group works.
 
 use retrial_guarantees::{
-    DeliveredOutOfOrder, DoneOutOfOrder, Logged, OffsetReused, ReadVanished, Rewound, Skipped,
-    StartedPast, StayedPast,
+    DeliveredOutOfOrder, DoneOutOfOrder, Logged, OffsetReused, ReadVanished, Required, Rewound,
+    Skipped, StartedPast, StayedPast,
 };
 use retrial_history::ClientEvent;
 use retrial_invariants::{Evidence, GroupedViolations, Reason, Violation, at, ranges};
 use retrial_model::Acked;
-use retrial_plan::Cause;
+use retrial_plan::{Cause, RecordAt};
 
-use super::logs::{actual_content, original, place_of};
+use super::logs::{actual_content, held_at, original};
 use crate::case::Case;
 use crate::causes::{
     evidence_of, why_done_late, why_out_of_order, why_started_past, why_stayed_past, why_vanished,
 };
+
+fn place_of(record: Logged<'_>) -> RecordAt {
+    at(record.place.0, record.place.1)
+}
 
 pub(super) fn rewound(case: &Case<'_>, anomaly: &Rewound<'_>) -> Violation {
     let Rewound { poll, record, position: (next, since) } = *anomaly;
@@ -62,7 +66,7 @@ pub(super) fn started_past(
             let started =
                 format!("{} started {partition} at offset {start} ({why})", position.node);
             Violation::new("poll-skip", format!("{group} skipped {place}"), cause)
-                .with([existence(case, record.acked)])
+                .with([existence(case, record)])
                 .because(position.id, started)
                 .with(turn.map(|id| evidence_of(case, case.history.event(id))))
                 .of([place])
@@ -92,7 +96,7 @@ pub(super) fn stayed_past(case: &Case<'_>, group: &str, all: &[StayedPast<'_>]) 
                 };
             Violation::new("poll-skip", format!("{group} skipped {place}"), cause)
                 .with(why)
-                .with([existence(case, record.acked)])
+                .with([existence(case, record)])
                 .because(position.id, says)
                 .of([place])
         });
@@ -100,13 +104,12 @@ pub(super) fn stayed_past(case: &Case<'_>, group: &str, all: &[StayedPast<'_>]) 
     grouped.into_violations()
 }
 
-/// Returns the acknowledgement of a record, or the final log if no acknowledgement gave its offset.
-fn existence(case: &Case<'_>, record: &Acked<'_>) -> Evidence {
-    let place = at(record.partition, record.offset);
-    let is_acked = case.ack_of(record.record).is_some_and(|acked| acked.offset == record.offset);
-    match case.logs.get(record.partition) {
-        Some(log) if !is_acked => Evidence::new(log.event, format!("the log holds {place}")),
-        _ => Evidence::new(record.event, format!("{place} was acknowledged")),
+/// Returns the acknowledgement of a record, or its log if no acknowledgement gave its offset.
+fn existence(case: &Case<'_>, Required { stored, .. }: Required<'_>) -> Evidence {
+    let place = at(stored.partition, stored.offset);
+    match case.ack_of(stored.id).filter(|acked| acked.offset == stored.offset) {
+        Some(acked) => Evidence::new(acked.event, format!("{place} was acknowledged")),
+        None => Evidence::new(held_at(case, &[stored]), format!("the log holds {place}")),
     }
 }
 
@@ -136,9 +139,9 @@ pub(super) fn offsets_reused(case: &Case<'_>, all: &[OffsetReused<'_>]) -> Vec<V
 
 pub(super) fn vanished(case: &Case<'_>, all: &[ReadVanished<'_>]) -> Vec<Violation> {
     let mut grouped = GroupedViolations::new();
-    for &ReadVanished { read, poll, now: (there, then) } in all {
+    for &ReadVanished { read, since, poll, now: (there, then) } in all {
         let Logged { place: (partition, offset), id } = read;
-        let reason = why_vanished(case, partition, offset, case.present_since(id, poll.id));
+        let reason = why_vanished(case, partition, offset, since);
         let place = place_of(read);
         grouped.add((partition, reason.cause), place.clone(), || {
             let now = actual_content(read.place, there);

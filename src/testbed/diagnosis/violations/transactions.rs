@@ -40,9 +40,10 @@ pub(super) fn with_failure(anomaly: &CommittedWithFailure<'_>) -> Violation {
 
 pub(super) fn torn(case: &Case<'_>, Torn { transaction, missing }: &Torn<'_>) -> Violation {
     let (partition, offset) = missing[0];
-    let reason = match case.transaction_outcomes.of_record(partition, offset) {
-        Some(_) => why_aborted_despite_commit(case, transaction),
-        None => why_vanished(case, partition, offset, transaction.last_event),
+    let mut copies = transaction.sent.iter().flat_map(|record| case.stored.copies(record));
+    let reason = match copies.any(|copy| copy.place() == missing[0] && !copy.is_lost()) {
+        true => why_aborted_despite_commit(case, transaction),
+        false => why_vanished(case, partition, offset, transaction.last_event),
     };
     let what = match transaction.reported_outcome() {
         ReportedOutcome::Committed => {

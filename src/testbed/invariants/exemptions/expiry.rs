@@ -1,7 +1,7 @@
 //! Determines whether a broker may legitimately have expired records or producer state.
 
 use retrial_history::{EventId, FaultKind};
-use retrial_model::{END, Model};
+use retrial_model::Model;
 use retrial_types::TopicPartition;
 
 /// True if a clock was skewed before the event.
@@ -10,13 +10,26 @@ pub(crate) fn is_clock_skewed(model: &Model<'_>, event: EventId) -> bool {
 }
 
 /// True if the partition's leader may have expired the state of a producer that has been idle there for `idle`
-/// nanoseconds.
-pub fn may_forget_producer(model: &Model<'_>, partition: &TopicPartition, idle: u64) -> bool {
+/// nanoseconds at the event.
+pub fn may_forget_producer(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+    idle: u64,
+    at: EventId,
+) -> bool {
     // Half of the expiration time is enough, because expiry is based on record timestamps.
     let topic = model.history.setup.topics.get(&partition.topic.0);
-    model.is_compacted(partition)
+    was_cleaned(model, partition, at)
         || topic.is_some_and(|it| it.has_chosen_timestamps)
-        || model.partitions.was_recreated(partition)
+        || model.partitions.is_recreated(partition, model.partitions.at(partition, at))
         || u128::from(idle) >= model.history.setup.producer_id_expiration.as_nanos() / 2
-        || is_clock_skewed(model, END)
+        || is_clock_skewed(model, at)
+}
+
+/// True if a replica of the partition was compacted before the event.
+pub(super) fn was_cleaned(model: &Model<'_>, partition: &TopicPartition, before: EventId) -> bool {
+    model
+        .cleanings
+        .iter()
+        .any(|event| event.id < before && event.kind.partition() == Some(partition))
 }

@@ -1,18 +1,20 @@
 //! Recognises the records of a transactional batch that reached its leader after its request had timed out.
 
 use retrial_history::{EventId, Outcome, ProgramEvent, RecordId};
-use retrial_model::{Model, ReportedOutcome, Transaction};
+use retrial_model::{Model, ReportedOutcome, StoredRecord, Transaction};
 use retrial_plan::{Exemption, RecordAt};
-use retrial_types::{Offset, TopicPartition};
 
-/// Returns the exemption that explains why the final log has this record here.
+/// Returns the exemption that explains why the log has had a record here.
 pub(crate) fn of_late_batch(model: &Model<'_>, place: &RecordAt) -> Option<Exemption> {
-    let record = model.logs.get(&place.partition)?.at(place.offset)?.id.as_ref()?;
+    let log = model.stored.logs(&place.partition).last()?;
+    let stored =
+        log.between(place.offset, place.offset + 1).iter().min_by_key(|copy| copy.is_lost())?;
+    let record = stored.id;
     let transaction = model.transactions.of_record(record)?;
     if transaction.reported_outcome() == ReportedOutcome::Committed {
         return None;
     }
-    if model.transaction_outcomes.is_visible(&place.partition, place.offset) {
+    if stored.is_visible() {
         next_transaction_joined(model, transaction, place)
             .map(|_| Exemption::LateTransactionRequest)
     } else {
@@ -32,16 +34,15 @@ fn next_transaction_joined<'m, 'a>(
     if late.part?.producer_epoch != marker.part?.producer_epoch {
         return None;
     }
-    let ends_with_marker = |(its, offset): &(&TopicPartition, Offset)| {
-        *its == partition
-            && model.transactions.marker_after(its, *offset).map(|it| it.event)
-                == Some(marker.event)
+    let ends_with_marker = |copy: &StoredRecord<'_>| {
+        let own = model.transactions.marker_after(copy.partition, copy.offset);
+        !copy.is_lost() && own.is_some_and(|own| own.event == marker.event)
     };
     model.transactions.all.iter().find(|next| {
         let mut sent = next.sent.iter().filter(|it| model.sent(it) < Some(late.event));
         next.initialised == transaction.initialised
             && next.begun > transaction.begun
-            && sent.any(|record| model.transactions.places(record).iter().any(ends_with_marker))
+            && sent.any(|record| model.stored.copies(record).any(ends_with_marker))
     })
 }
 
@@ -53,13 +54,14 @@ fn renumbering(
     record: &RecordId,
     RecordAt { partition, offset }: &RecordAt,
 ) -> Option<EventId> {
-    let &(its, first) = model.transactions.places(record).first()?;
+    let copy = model.stored.copies(record).find(|copy| !copy.is_lost())?;
+    let (its, first) = copy.place();
     let (renumbered, late) = (
         model.transactions.batch_at(its, first)?,
         model.transactions.batch_at(partition, *offset)?,
     );
     let is_renumbered = its == partition
-        && !model.transaction_outcomes.is_visible(partition, first)
+        && !copy.is_visible()
         && renumbered.part?.producer_epoch == late.part?.producer_epoch
         && renumbered.base_sequence < late.base_sequence;
     let sent = model.sent(record).filter(|_| is_renumbered)?;

@@ -3,11 +3,14 @@
 
 use std::ops::Range;
 
-use retrial_history::{ClusterEvent, ElectionKind, EventId, FaultKind, Loss, PartitionChange};
-use retrial_model::{METADATA_TOPIC, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use retrial_history::{
+    ClusterEvent, ElectionKind, Event, EventId, FaultKind, LogChange, Loss, PartitionChange,
+};
+use retrial_model::{END, METADATA_TOPIC, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, TopicPartition};
 
+use super::expiry::was_cleaned;
 use crate::replicas::{Invariant, Replicas};
 use crate::violation::Violation;
 
@@ -34,7 +37,7 @@ impl<'a> Losses<'a> {
             };
             let partition = &found.partition;
             // A lost marker or a lost newer value also affects the records before it.
-            let reaches_back = model.is_compacted(partition)
+            let reaches_back = was_cleaned(model, partition, END)
                 || !model.transaction_outcomes.batches(partition).is_empty();
             let first = found.violation.records.first().filter(|_| !reaches_back);
             let since = found.violation.why.first().map(|it| it.event).unwrap_or_default();
@@ -61,9 +64,14 @@ impl<'a> Losses<'a> {
         for fault in faults.map(|(event, _)| model.history.event(*event)) {
             for partition in replicas.partitions() {
                 let timeline = model.partitions.at(partition.id, fault.id);
-                let is_there =
-                    partition.has_replica(&fault.node) || timeline.replicas().contains(&fault.node);
-                if timeline.had_single_replica() && is_there && timeline.existed_at(fault.id) {
+                let ends = timeline.logs.get(&fault.node).map(|log| &log.end);
+                // The next change of the log's end is its recovery, or the wipe itself.
+                let has_lost = ends.is_some_and(|ends| {
+                    let before = ends.during(..fault.id).last().map(|(_, end)| end);
+                    ends.during(fault.id..).first().map(|(_, end)| end) < before
+                        || !is_recovered(model, partition.id, fault)
+                });
+                if timeline.had_single_replica() && has_lost && timeline.existed_at(fault.id) {
                     all.push(PermittedLoss {
                         partition: partition.id,
                         from: Offset(0),
@@ -105,6 +113,13 @@ impl<'a> Losses<'a> {
             }
         })
     }
+}
+
+/// True if the broker found its log again after the fault. A power loss may also take a directory that was never synced.
+fn is_recovered(model: &Model<'_>, partition: &TopicPartition, fault: &Event) -> bool {
+    let mut later = model.events_of_partition(partition, fault.id..);
+    let next = later.find(|event| event.node == fault.node && event.kind.log_end().is_some());
+    next.is_some_and(|event| matches!(event.kind.log(), Some((_, LogChange::Recovered { .. }))))
 }
 
 /// Returns the partition's first unclean election after one of its replicas was shut down while it registered, with no

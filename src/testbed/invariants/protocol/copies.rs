@@ -5,7 +5,7 @@
 //! copy, and only after later records have superseded most of the earlier ones.
 
 use retrial_history::{BatchAt, Event, EventId, LogChange, ProgramEvent, RecordId};
-use retrial_model::{Acked, Model, tombstone_removal};
+use retrial_model::{Acked, Model};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
@@ -61,6 +61,23 @@ fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
         needed.push((acked, ends.into_iter().flatten().min().unwrap_or(EventId(u32::MAX))));
     }
     needed
+}
+
+/// If the record is a tombstone, returns the first compaction that could remove it. `delete.retention.ms` starts with
+/// the first compaction that covers the tombstone.
+fn tombstone_removal(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
+    model.stored.of(acked).filter(|record| record.is_tombstone)?;
+    let topic = model.history.setup.topics.get(&acked.partition.topic.0)?;
+    let stays = topic.tombstone_retention.unwrap_or_default().as_nanos();
+    let mut covering = model.cleanings.iter().filter(|event| covers(event, acked));
+    let first = covering.next()?;
+    covering.find(|event| u128::from(event.at - first.at) >= stays).map(|event| event.id)
+}
+
+/// True if the event is a compaction that covered the record's offset.
+pub(super) fn covers(event: &Event, acked: &Acked<'_>) -> bool {
+    let Some((partition, LogChange::Cleaned { upto })) = event.kind.log() else { return false };
+    event.id > acked.event && partition == acked.partition && *upto > acked.offset
 }
 
 /// True for a committed record of a compacted topic that was never recreated.

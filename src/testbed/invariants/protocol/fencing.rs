@@ -38,7 +38,7 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
                     continue;
                 };
                 let [since, taken] = [first, append].map(|it| model.history.event(it.event).at);
-                let may_forget = may_forget_producer(model, partition, taken - since);
+                let may_forget = may_forget_producer(model, partition, taken - since, append.event);
                 violations
                     .add(None, violation)
                     .exempt_if(may_forget, Exemption::ProducerStateExpired);

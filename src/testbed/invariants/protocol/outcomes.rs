@@ -55,6 +55,7 @@ fn left_open(
                 model,
                 partition,
                 append.at - model.history.event(transaction.begun).at,
+                append.id,
             )
     });
     let cause = if late.is_some() { Cause::LateAppend } else { Cause::TransactionNotEnded };

@@ -4,7 +4,7 @@ use retrial_history::{
     ClientEvent, Delivery, Event, EventId, LoggedRecord, OUT_OF_RANGE, PositionReason,
     TransactionOutcome,
 };
-use retrial_model::{Model, Role, may_remove};
+use retrial_model::{Acked, Model, Role};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
@@ -181,7 +181,7 @@ impl<'a> Reads<'_, 'a> {
         let wrong = if *offset < cursor {
             *offset
         } else {
-            passed.find(|it| self.is_required(group, partition, it))?.offset
+            passed.find(|it| self.is_required(group, it, poll.id))?.offset
         };
         let node = &poll.node;
         let what = format!("{node} was at {}, and got offset {offset} next", at(partition, cursor));
@@ -194,11 +194,15 @@ impl<'a> Reads<'_, 'a> {
         Some(violation.of([at(partition, wrong)]))
     }
 
-    /// True if the record must be on every replica. Replicas compact independently.
-    fn is_required(&self, group: &str, partition: &TopicPartition, record: &LoggedRecord) -> bool {
+    /// True if the record had to be on every replica at the poll. Replicas compact independently.
+    fn is_required(&self, group: &str, record: &LoggedRecord, poll: EventId) -> bool {
+        let LoggedRecord { partition, offset, .. } = record;
         let acked = record.id.as_ref().and_then(|id| self.model.ack_of(id));
-        self.model.may_read(group, partition, record.offset)
-            && acked.is_some_and(|acked| !may_remove(self.model, &acked))
+        self.model.may_read(group, partition, *offset)
+            && acked.is_some_and(|acked| {
+                let copy = Acked { partition, offset: *offset, ..acked };
+                self.model.cleaning_of(&copy).is_none_or(|cleaning| cleaning > poll)
+            })
     }
 
     /// Checks that a consumer resets its position only if that is out of range.

@@ -2,7 +2,7 @@
 //! redelivered until it is acknowledged.
 
 use retrial_history::{Event, EventId, GroupChange, Outcome, PositionReason, Settlement};
-use retrial_model::{A_MINUTE, Model, RecordLock, ShareGroup};
+use retrial_model::{A_MINUTE, Fate, Model, RecordLock, ShareGroup};
 use retrial_plan::{Cause, Exemption, RecordAt};
 use retrial_types::TopicPartition;
 
@@ -117,9 +117,9 @@ pub(super) fn at_end(model: &Model<'_>, violations: &mut ProtocolViolations) {
                 let entry =
                     model.consumption.entry(group, partition, acked.offset, Some(acked.record));
                 entry.is_none_or(|entry| entry.processed.is_empty())
-                    && model.is_in_log(acked)
+                    && model.fate_of(acked) == Some(Fate::Present)
                     && model.transaction_outcomes.is_visible(partition, acked.offset)
-                    && !model.is_superseded(acked)
+                    && model.cleaning_of(acked).is_none()
                     && !is_settled(model, group, share, &at(partition, acked.offset))
             });
             let skipped = skipped.map(|acked| at(partition, acked.offset));

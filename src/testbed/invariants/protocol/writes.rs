@@ -1,10 +1,11 @@
 //! Checks that an acknowledged record stays in its log until a replica loses it or its retention expires.
 
 use retrial_history::{Event, LogChange};
-use retrial_model::{Acked, FinalLog, Model, covers, may_remove};
+use retrial_model::{Acked, FinalLog, Model};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::Offset;
 
+use super::copies::covers;
 use super::violation::{ProtocolViolations, is_real};
 use crate::exemptions::is_clock_skewed;
 use crate::replicas::Replicas;
@@ -89,7 +90,7 @@ pub(super) fn at_end<'a>(
         let is_due = offset >= log.start
             && (offset < log.end || event < model.read_back)
             && !model.partitions.at(partition, event).is_deleted();
-        if !is_due || model.is_in_log(acked) || may_remove(model, acked) {
+        if !is_due || !model.is_lost(acked) {
             continue;
         }
         if was_truncated(model, replicas, acked) {

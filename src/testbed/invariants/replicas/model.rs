@@ -65,6 +65,16 @@ impl<'a> Replicas<'a> {
         (examined, found.map(|it| it.violation.clone()).collect())
     }
 
+    /// Returns the exemptions that [`Invariant::Heals`] used for these partitions.
+    pub fn unhealed(
+        &self,
+        of: impl Fn(&TopicPartition) -> bool,
+    ) -> impl Iterator<Item = Exemption> {
+        let partitions = self.partitions().filter(move |partition| of(partition.id));
+        let used = partitions.flat_map(|partition| &partition.exempted).copied();
+        used.filter(|used| matches!(used, Exemption::LastReplicaWiped | Exemption::RecentAppend))
+    }
+
     /// Returns an exemption for each time that it was used.
     pub(crate) fn exempted(&self) -> impl Iterator<Item = Exemption> {
         let skipped = self.partitions().flat_map(|partition| &partition.exempted).copied();

@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_history::{
-    ClientEvent, Delivery, Event, EventId, EventKind, GroupChange, RecordId, TrialEvent,
-};
+use retrial_history::{Delivery, Event, EventId, GroupChange, RecordId, TrialEvent};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::timelines::{PartitionTimeline, Timeline};
@@ -100,10 +98,14 @@ impl<'a> Model<'a> {
         first.is_some_and(|first| first != group)
     }
 
-    /// True if the record is readable at the group's isolation level.
+    /// True if the group's consumers use `read_committed`.
+    pub fn reads_committed(&self, group: &str) -> bool {
+        self.history.setup.groups.get(group).is_some_and(|group| group.read_committed)
+    }
+
+    /// True if this record of the final log is readable at the group's isolation level.
     pub fn may_read(&self, group: &str, partition: &TopicPartition, offset: Offset) -> bool {
-        let committed = self.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
-        !committed || self.transaction_outcomes.is_visible(partition, offset)
+        !self.reads_committed(group) || self.transaction_outcomes.is_visible(partition, offset)
     }
 
     /// Returns the positions that members of the group set during this lifetime of the partition, in order.
@@ -141,29 +143,23 @@ impl<'a> Model<'a> {
                 .any(|position| matches!(position.at(timeline.created()), Some(Some(_))))
     }
 
-    /// Returns the first position that a member of the group set during this lifetime of the partition.
-    pub fn first_position(
+    /// True if the group had a position in this lifetime of the partition before the event, or was reading the
+    /// topic before the partition was created.
+    pub fn has_started(
         &self,
         group: &str,
         partition: &TopicPartition,
         timeline: &PartitionTimeline,
-    ) -> Option<Offset> {
-        match &self.positions_in(group, partition, timeline).next()?.kind {
-            EventKind::Client(ClientEvent::PositionSet { offset, .. }) => Some(*offset),
-            _ => None,
-        }
-    }
-
-    /// Returns the log start offset at the time when the group first set a position in the partition.
-    pub fn log_start_at_first_position(
-        &self,
-        group: &str,
-        partition: &TopicPartition,
-        timeline: &PartitionTimeline,
-    ) -> Option<Offset> {
+        before: EventId,
+    ) -> bool {
         let loads = self.share_loads.get(&(group, partition)).into_iter().flatten().copied();
-        let first = self.positions_in(group, partition, timeline).chain(loads).next()?;
-        Some(timeline.start_at(first.id))
+        let mut starts = self.positions_in(group, partition, timeline).chain(loads);
+        let mut of_topic = self
+            .positions
+            .iter()
+            .filter(|((name, other), _)| *name == group && other.topic == partition.topic);
+        starts.any(|start| start.id < before)
+            || of_topic.any(|(_, positions)| positions[0].id < timeline.created())
     }
 
     /// Returns the highest start offset that a leader has reported for a share partition.

@@ -1,15 +1,14 @@
 //! Queries about records: when they were sent, how their sends ended, and whether the logs have them.
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, NodeName, Outcome, ProgramEvent, RecordId,
+    ClientEvent, Event, EventId, EventKind, NodeName, Outcome, ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_plan::{Reference, Subject};
 use retrial_types::{Offset, TopicPartition};
-use rustc_hash::FxHashSet as HashSet;
 
 use crate::clients::is_part_of;
 use crate::records::{Acked, Likeness};
-use crate::{model::Model, terms::Term, transactions::Transaction};
+use crate::{model::Model, stored::Fate, terms::Term, transactions::Transaction};
 
 impl<'a> Model<'a> {
     /// Returns the event at which the record was sent; `None` if the workload did not send it.
@@ -47,13 +46,6 @@ impl<'a> Model<'a> {
             EventKind::Program(ProgramEvent::Sent { key, .. }) => key.as_deref(),
             _ => None,
         }
-    }
-
-    /// Returns the earliest known event at which a record existed that a client received at `event`: its
-    /// acknowledgement, if that is earlier. The client may have buffered the record.
-    pub fn present_since(&self, record: &RecordId, event: EventId) -> EventId {
-        let late = self.late.get(record).copied();
-        late.unwrap_or_else(|| self.ack_of(record).map_or(event, |acked| acked.event.min(event)))
     }
 
     /// Returns the producer's first batch retry to the partition between the record's send and its outcome.
@@ -110,34 +102,19 @@ impl<'a> Model<'a> {
         self.stop_after(client, last).is_none_or(|stop| stop >= before).then_some(last)
     }
 
-    /// True if the record is at its offset in the final log.
-    pub fn is_in_log(&self, acked: &Acked<'_>) -> bool {
-        let log = self.logs.get(acked.partition);
-        let there = log.and_then(|log| log.at(acked.offset)).and_then(|it| it.id.as_ref());
-        there == Some(acked.record)
+    /// Returns what became of the record; `None` if its acknowledgement has no offset.
+    pub fn fate_of(&self, acked: &Acked<'_>) -> Option<Fate> {
+        self.stored.of(acked).map(|record| record.fate)
     }
 
-    /// True if a truncation removed the record, even if retention or an operator has deleted its offset since.
-    pub fn is_truncated(&self, acked: &Acked<'_>) -> bool {
-        let Acked { record, partition, offset, event } = *acked;
-        let timeline = self.partitions.at(partition, event);
-        let log = self.logs.get(partition).filter(|_| timeline.deletion_of(offset).is_none());
-        log.is_some_and(|log| log.has_replaced(offset, Some(record)))
-            || (timeline.reuse_of(offset, event).is_some() && !self.is_in_log(acked))
+    /// True if Kafka lost the record, or gave it no offset.
+    pub fn is_lost(&self, acked: &Acked<'_>) -> bool {
+        self.stored.of(acked).is_none_or(|record| record.is_lost())
     }
 
-    /// True if the topic is compacted and a later record has the same key.
-    pub fn is_superseded(&self, acked: &Acked<'a>) -> bool {
-        // Most trials have no compacted topic and need no look-up per record.
-        if self.last_of_key.is_empty() {
-            return false;
-        }
-        let last =
-            self.key_of(acked.record).and_then(|key| self.last_of_key.get(&(acked.partition, key)));
-        last.is_some_and(|(event, offset)| {
-            *offset > acked.offset
-                && self.partitions.at(acked.partition, acked.event).existed_at(*event)
-        })
+    /// Returns the first cleaning that was permitted to remove the record from a replica, and did.
+    pub fn cleaning_of(&self, acked: &Acked<'_>) -> Option<EventId> {
+        Some(self.stored.of(acked)?.compaction?.event)
     }
 
     /// True if the cleanup policy of the topic includes compaction.
@@ -176,16 +153,9 @@ impl<'a> Model<'a> {
         !self.equals.is_empty()
     }
 
-    /// True if this attempt at a record is in any final log.
+    /// True if this attempt at a record was appended, and Kafka has not lost it.
     pub fn is_logged(&self, id: &RecordId) -> bool {
-        let records = self.logs.values().flat_map(|log| log.records);
-        self.logged.get_or_init(|| records.filter_map(|it| it.id.clone()).collect()).contains(id)
-    }
-
-    /// True if the record may have been written after its log was read back.
-    pub fn is_after_read_back(&self, acked: &Acked<'_>) -> bool {
-        acked.event > self.read_back
-            && self.logs.get(acked.partition).is_none_or(|log| acked.offset >= log.end)
+        self.stored.copies(id).any(|copy| !copy.is_lost())
     }
 
     /// True if `of` names the client, its machine, or a topic or partition to which it has sent.
@@ -206,47 +176,22 @@ impl<'a> Model<'a> {
         self.transactions.of_record(self.logs.get(partition)?.at(offset)?.id.as_ref()?)
     }
 
-    /// Returns the last append to the producer's topic that may have contained an unacknowledged record and is no
-    /// longer in the log. Records that were sent before it may once have been in the log.
-    pub fn last_vanished_append(&self, producer: &str) -> Option<EventId> {
-        let topic = &self.history.setup.producers.get(producer)?.topic;
-        let partitions = self.partitions.all().filter(|(it, _)| it.topic.0 == *topic);
-        let lasts = partitions.filter_map(|(partition, timeline)| {
-            let acked = self.acked.iter().filter(|it| {
-                it.partition == partition
-                    && self.partitions.at(partition, it.event).created() == timeline.created()
-            });
-            let acked: HashSet<Offset> = acked.map(|it| it.offset).collect();
-            let log = self.logs.get(partition).filter(|_| !timeline.is_deleted());
-            // Offsets that a later leader used again, for other records.
-            let mut taken = HashSet::default();
-            timeline.appended.changes().iter().rev().find_map(|(event, _)| {
-                let batch = self.history.event(*event).kind.log()?.1.batch()?;
-                let is_gone = (batch.base.0..=batch.last.0).map(Offset).any(|offset| {
-                    let is_there = log.is_some_and(|log| {
-                        log.at(offset).is_some()
-                            || self.transaction_outcomes.is_marker(partition, offset)
-                    });
-                    !(is_there || acked.contains(&offset)) || !taken.insert(offset)
-                });
-                is_gone.then_some(*event)
-            })
-        });
-        lasts.max()
-    }
-
     /// Returns the event that deleted the record too early: by retention before `retention.ms` had elapsed since the
     /// send, or by an operator's request for a lower offset.
     pub fn early_deletion(&self, acked: &Acked<'_>) -> Option<EventId> {
-        let deleted = self.partitions.at(acked.partition, acked.event).expiry_of(acked.offset)?;
+        let Fate::Deleted(deleted) = self.fate_of(acked)? else { return None };
+        self.history.event(deleted).kind.log()?;
         let topic = self.history.setup.topics.get(&acked.partition.topic.0)?;
         if let Some(before) = topic.deleted_before {
             return (acked.offset >= before).then_some(deleted);
         }
-        let kept = topic.retention?.as_nanos();
-        // An offset may have had another record before. With acks=0 the offset is not known.
-        let sent = self.sent(acked.record).filter(|sent| deleted > *sent)?;
-        let [sent, gone] = [sent, deleted].map(|id| self.history.event(id).at);
-        (acked.offset >= Offset(0) && u128::from(gone - sent) < kept).then_some(deleted)
+        let mut steps = self.steps.iter().take_while(|step| step.id < deleted);
+        let is_changed = steps.any(|event| {
+            let Some(TrialEvent::Step { step, .. }) = event.kind.trial() else { return false };
+            topic.changed_by.contains(step)
+        });
+        let kept = topic.retention.filter(|_| !is_changed)?.as_nanos();
+        let [sent, gone] = [self.sent(acked.record)?, deleted].map(|id| self.history.event(id).at);
+        (u128::from(gone.saturating_sub(sent)) < kept).then_some(deleted)
     }
 }

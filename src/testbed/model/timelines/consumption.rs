@@ -26,6 +26,16 @@ pub struct Entry {
     pub outputs: Vec<RecordId>,
     /// True if a handler finished a copy of it in a retry topic.
     is_copy_processed: bool,
+    /// The index in `outputs` of each record that is an effect, with the event of that effect.
+    output_effects: Vec<(usize, EventId)>,
+}
+
+impl Entry {
+    /// Returns the event of the effect that this output record is, whatever became of the record.
+    pub fn effect_of(&self, output: &RecordId) -> Option<EventId> {
+        let mut effects = self.output_effects.iter();
+        effects.find(|(index, _)| self.outputs[*index] == *output).map(|(_, event)| *event)
+    }
 }
 
 /// The entries of one partition: at each offset one for each record that was seen there, in order.
@@ -140,9 +150,10 @@ impl Consumption {
         }
     }
 
-    /// Adds an output record with `copies` committed copies in the final logs.
+    /// Adds an output record with `copies` committed copies in the logs.
     pub(crate) fn add_output(&mut self, output: &Output<'_>, copies: usize) {
         let entry = self.of(output.group, &output.of);
+        entry.output_effects.push((entry.outputs.len(), output.event));
         entry.outputs.push(output.record.clone());
         let place = entry.effects.partition_point(|earlier| *earlier < output.event);
         entry.effects.splice(place..place, std::iter::repeat_n(output.event, copies));

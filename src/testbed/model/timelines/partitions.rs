@@ -293,7 +293,7 @@ impl PartitionTimelines {
         all.last_mut().expect("pushed above")
     }
 
-    fn lifetimes(&self, partition: &TopicPartition) -> &[PartitionTimeline] {
+    pub(crate) fn lifetimes(&self, partition: &TopicPartition) -> &[PartitionTimeline] {
         self.of.get(partition).map_or(&[], |all| all)
     }
 
@@ -302,6 +302,15 @@ impl PartitionTimelines {
         let all = self.lifetimes(partition);
         let later = all.partition_point(|timeline| timeline.created <= event);
         all.get(later.saturating_sub(1)).unwrap_or(&self.fallback)
+    }
+
+    /// Like [`Self::at`], for an event of a broker that may not know yet that the topic was recreated.
+    pub fn of_replica(&self, partition: &TopicPartition, event: EventId) -> &PartitionTimeline {
+        let current = self.at(partition, event);
+        match self.is_stale(event) {
+            true => self.at(partition, EventId(current.created.0.saturating_sub(1))),
+            false => current,
+        }
     }
 
     /// True if the event is of a replica whose topic had already been recreated.

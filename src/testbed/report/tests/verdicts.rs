@@ -105,7 +105,7 @@ fn a_verdict_that_holds_has_its_basis_in_json() {
     let line = lines.iter().find(|line| line["guarantee"] == "processed-at-most-once").unwrap();
     let basis = serde_json::json!({
         "checked": 7, "unit": "record", "faults": { "client-crashes": 1 }, "faults-missed": 0,
-        "excluded": {}, "caveat": null,
+        "excluded": {}, "exclusions": [], "caveat": null,
     });
     assert_eq!(line["basis"], basis);
 }

@@ -157,6 +157,7 @@ pub(super) async fn drive(
         None => drive.phases().await.err(),
     };
     drive.programs.finish();
+    drive.record_log_histories();
     if let Some(TrialEnd::NoProgress { what }) = &aborted {
         drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
     }
@@ -684,6 +685,12 @@ impl Driver {
     }
 
     async fn read_back(&self) -> Result<FinalState, String> {
+        // Equal records of a real program get their ids in the order in which they are read, so removed ones must come first.
+        if self.plan.has_programs() {
+            for (partition, archive) in self.machines.archives.lock().iter() {
+                self.auditor.appended(partition, archive);
+            }
+        }
         let limit = self.world.now() + READ_BACK_LIMIT;
         tokio::select! {
             biased;
@@ -699,6 +706,7 @@ impl Driver {
             self.record(FinalEvent::Transactions { partition, batches, last_stable });
         }
         for (partition, (start, end, records)) in findings.logs {
+            self.machines.forget_if_complete(&partition, records.len());
             self.record(FinalEvent::Log { partition, start, end, records });
         }
         for partition in findings.leaderless {
@@ -716,6 +724,19 @@ impl Driver {
         }
         for (group, state) in self.progress.group_states(&self.machines) {
             self.record(FinalEvent::Group { group, state: state.into() });
+        }
+    }
+
+    /// Records the past of each partition whose final log does not show it all, or was not read.
+    fn record_log_histories(&self) {
+        let archives = std::mem::take(&mut *self.machines.archives.lock());
+        for (partition, archive) in archives {
+            let records = self.auditor.appended(&partition, &archive);
+            self.record(FinalEvent::LogHistory {
+                partition,
+                records,
+                cleanings: archive.cleanings,
+            });
         }
     }
 

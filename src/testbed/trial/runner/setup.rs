@@ -126,13 +126,15 @@ fn replicas(topic: &TopicConfig) -> u32 {
 fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
     let topic = &plan.topics[name];
     let config = read(defaults.with_overrides(&settings(Side::Topic, &topic.config)));
-    let changes = plan.steps.iter().any(|step| match &step.action {
+    let is_change = |index: &usize| match &plan.steps[*index].action {
         // A recreated topic has different settings.
         Action::AlterConfig { topic, .. } | Action::DeleteTopic { topic } => topic == name,
         // The history does not distinguish an operator's deletion from retention.
         Action::DeleteRecords { partition, .. } => partition.topic.as_str() == name,
         _ => false,
-    });
+    };
+    let changed_by: Vec<_> = (0..plan.steps.len()).filter(is_change).collect();
+    let changes = !changed_by.is_empty();
     let is_compacted_later = plan.steps.iter().any(|step| {
         matches!(&step.action, Action::AlterConfig { topic, config, .. }
             if topic == name && config.get("cleanup.policy").is_some_and(|it| it.contains("compact")))
@@ -153,7 +155,10 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         syncs_each_append: config.flush_messages == Some(1) && !changes,
         tombstone_retention: is_fixed
             .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),
-        retention: config.retention.filter(|_| is_fixed && retention_is_known),
+        retention: config
+            .retention
+            .filter(|_| config.retention_bytes.is_none() && retention_is_known),
+        changed_by,
         deleted_before: deleted_before(plan, name).filter(|_| outlasts_trial),
         has_chosen_timestamps,
     }

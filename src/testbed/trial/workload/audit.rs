@@ -9,8 +9,8 @@ use retrial_apache::Apache;
 use retrial_client::{Admin, AdminConfig, ClientError, Consumer, ConsumerRecord};
 use retrial_config::{ConsumerConfig, IsolationLevel};
 use retrial_env::{Address, Env, Lock};
-use retrial_history::{LoggedRecord, NodeName, key_text};
-use retrial_machines::{Machines, Program};
+use retrial_history::{AppendedRecord, LoggedRecord, NodeName, key_text};
+use retrial_machines::{Archive, Machines, Program, is_internal};
 use retrial_plan::{Action, Plan};
 use retrial_sinks::SharedSchemas;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
@@ -99,6 +99,28 @@ impl Auditor {
     /// Returns what is known of the records of real programs.
     pub(crate) fn written(&self) -> &Arc<Written> {
         &self.written
+    }
+
+    /// Returns the workload's records in the archived batches, in the order of their appends.
+    pub(crate) fn appended(
+        &self,
+        partition: &TopicPartition,
+        archive: &Archive,
+    ) -> Vec<AppendedRecord> {
+        let mut appended = Vec::new();
+        for (append, batch) in &archive.batches {
+            for record in batch.records().into_iter().flatten().map_while(Result::ok) {
+                let id = self.written.identify(partition, (&record).into());
+                appended.extend(id.map(|id| AppendedRecord {
+                    append: *append,
+                    offset: record.offset,
+                    id,
+                    key: record.key.as_deref().map(key_text),
+                    is_tombstone: record.value.is_none(),
+                }));
+            }
+        }
+        appended
     }
 
     /// Reads back the cluster's state, skipping leaderless partitions. An error describes what could not be read.
@@ -222,11 +244,6 @@ impl Auditor {
         }
         Ok(findings)
     }
-}
-
-/// True for Kafka's own topics, which begin with two underscores.
-fn is_internal(partition: &TopicPartition) -> bool {
-    partition.topic.as_str().starts_with("__")
 }
 
 /// What a corrupt record does to a read.

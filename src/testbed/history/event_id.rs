@@ -1,0 +1,16 @@
+//! The id by which events refer to each other.
+
+use std::fmt;
+
+use serde::Serialize;
+
+/// Position in the history; shown as `e212`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
+#[serde(transparent)]
+pub struct EventId(pub u32);
+
+impl fmt::Display for EventId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "e{}", self.0)
+    }
+}
