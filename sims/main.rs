@@ -14,6 +14,7 @@ mod causes;
 mod coverage;
 mod digests;
 mod hunt;
+mod laws;
 mod seeds;
 mod settings;
 mod standard;
