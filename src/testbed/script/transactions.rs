@@ -166,7 +166,7 @@ impl Script {
         let wanted = reach(word);
         self.find(|kind| {
             matches!(kind.program(), Some(ProgramEvent::Processing { partition, offset, .. })
-if *partition == wanted.partition && *offset == wanted.offset)
+                if *partition == wanted.partition && *offset == wanted.offset)
         })
     }
 }

@@ -109,15 +109,17 @@ impl Subject {
         let stateful = self.terms.setup.stateful.iter().map(|name| &self.terms.destinations[name]);
         let mut diverted = (0..inputs.len()).filter(|work| inputs[*work].diverted_to.is_some());
         diverted.find_map(|first| {
-            let mut later = (first + 1..inputs.len())
-                .filter(|work| inputs[*work].key().eq(inputs[first].key()) && inputs[*work].diverted_to.is_none());
+            let mut later = (first + 1..inputs.len()).filter(|work| {
+                inputs[*work].key().eq(inputs[first].key()) && inputs[*work].diverted_to.is_none()
+            });
             later.find_map(|work| {
                 let (input, class) = (&inputs[work], judge.class(work));
                 let lacking = stateful.clone().find(|destination| {
                     destination.effects(&class).any(|effect| input.count(effect) == 0)
                 })?;
                 Some(format!(
-                    "{} was diverted, and what {input} owes at {} depends on it. Mask the fields that depend on earlier records",
+                    "{} was diverted, and what {input} owes at {} depends on it. \
+                     Mask the fields that depend on earlier records",
                     inputs[first], lacking.name
                 ))
             })
@@ -135,12 +137,18 @@ impl Subject {
         let (diverted, others): (Vec<_>, Vec<_>) =
             (0..inputs.len()).partition(|work| inputs[*work].count(self.terms.alternative()) > 0);
         diverted.into_iter().filter(|work| story(*work).is_some()).find_map(|diverted| {
-let mut same = others.iter().copied().filter(|work| story(*work) == story(diverted));
-let other = same.find(|work| has_deviated || self.owed(*work).iter().any(|effect| inputs[*work].count(*effect) == 0))?;
-Some(format!(
-"{} was diverted, and no serial run shows what {} owes without it. Leave out this fault with `retrial check --skip`, or give the samples different ids",
-inputs[diverted], inputs[other]))
-})
+            let mut same = others.iter().copied().filter(|work| story(*work) == story(diverted));
+            let other = same.find(|work| {
+                has_deviated
+                    || self.owed(*work).iter().any(|effect| inputs[*work].count(*effect) == 0)
+            })?;
+            Some(format!(
+                "{} was diverted, and no serial run shows what {} owes without it. \
+                 Leave out this fault with `retrial check --skip`, \
+                 or give the samples different ids",
+                inputs[diverted], inputs[other]
+            ))
+        })
     }
 
     /// Returns the hand-written entries that are not only on the way, each with its effect.
