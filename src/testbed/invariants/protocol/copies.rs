@@ -68,7 +68,7 @@ fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
 fn tombstone_removal(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
     model.stored.of(acked).filter(|record| record.is_tombstone)?;
     let topic = model.history.setup.topics.get(&acked.partition.topic.0)?;
-    let stays = topic.tombstone_retention.unwrap_or_default().as_nanos();
+    let stays = topic.tombstone_retention?.as_nanos();
     let mut covering = model.cleanings.iter().filter(|event| covers(event, acked));
     let first = covering.next()?;
     covering.find(|event| u128::from(event.at - first.at) >= stays).map(|event| event.id)

@@ -180,7 +180,7 @@ impl Past<'_, '_> {
         let history = self.model.history;
         let topic = history.setup.topics.get(&tombstone.partition.topic.0);
         let age = Duration::from_nanos(history.event(at).at - history.event(tombstone.since).at);
-        topic.and_then(|topic| topic.tombstone_retention).is_none_or(|retention| age >= retention)
+        topic.and_then(|topic| topic.tombstone_retention).is_some_and(|retention| age >= retention)
     }
 
     /// Returns the corruption of the record on the broker that led at the event, unless that has fetched it again since.

@@ -139,7 +139,14 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         matches!(&step.action, Action::AlterConfig { topic, config, .. }
             if topic == name && config.get("cleanup.policy").is_some_and(|it| it.contains("compact")))
     });
-    let is_fixed = config.retention_bytes.is_none() && !changes;
+    let keeps_tombstone_retention =
+        changed_by.iter().all(|index| match &plan.steps[*index].action {
+            Action::AlterConfig { config, replace, .. } => {
+                !replace && config.get("delete.retention.ms").is_none()
+            }
+            Action::DeleteRecords { .. } => true,
+            _ => false,
+        });
     let has_chosen_timestamps =
         plan.producers.values().any(|it| it.topic == name && it.timestamp.is_some());
     // Retention goes by the timestamps of records, which then say nothing about when they were sent.
@@ -153,7 +160,7 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         min_insync_replicas: replicas(&config),
         compacted: config.cleanup_policy != CleanupPolicy::Delete || is_compacted_later,
         syncs_each_append: config.flush_messages == Some(1) && !changes,
-        tombstone_retention: is_fixed
+        tombstone_retention: keeps_tombstone_retention
             .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),
         retention: config
             .retention
