@@ -157,10 +157,7 @@ fn work(trial: &Trial) -> [Vec<&EventKind>; 2] {
 fn with_further_steps(trials: [&Trial; 2], [before, after]: [&Verdicts; 2]) -> Vec<Case> {
     use Guarantee::*;
     let [[early, late], [repeated, resumed]] = trials.map(work);
-    // In a few trials of a thousand, adding steps changes the events before them. The two are then not comparable.
-    if early != repeated {
-        return Vec::new();
-    }
+    assert!(early == repeated, "seed {}: the further steps changed earlier events", trials[0].seed);
     // The other half of `offsets-agree` is about the final commits.
     let is_reuse = |violation: &Violation| &*violation.anomaly == "inconsistent-offsets";
     let applies = |guarantee| match guarantee {
