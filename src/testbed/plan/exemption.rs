@@ -1,7 +1,8 @@
 //! Exemptions: the cases that a guarantee or invariant excludes because Kafka makes no promise about them.
 //!
 //! Each exemption applies only to its stated scope, never to a whole trial. It needs an event that affected what it
-//! excludes: a setting alone is never enough. A verdict counts the exemptions that it used.
+//! excludes: a setting alone must not be enough. `docs/limitations.md` lists those that fall short of this. A verdict
+//! counts the exemptions that it used.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
