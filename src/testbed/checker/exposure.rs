@@ -111,7 +111,7 @@ impl<'m> Exposure<'m> {
     /// Adds work of a client, which ends with its process at the latest.
     fn add_work(&mut self, client: &'m str, from: EventId, to: EventId) {
         let machine = machine_of(client);
-        let stop = self.model.stops(machine).map(|(stop, _)| stop).find(|stop| *stop > from);
+        let stop = self.model.stop_after(machine, from);
         self.clients.entry(machine).or_default().add(from, to.min(stop.unwrap_or(END)));
     }
 

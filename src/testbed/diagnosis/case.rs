@@ -60,9 +60,4 @@ impl<'a> Case<'a> {
         });
         behind.collect()
     }
-
-    /// True if the members of the group are real programs.
-    pub(crate) fn runs_programs(&self, group: &str) -> bool {
-        self.history.setup.groups.get(group).is_some_and(|group| group.program)
-    }
 }

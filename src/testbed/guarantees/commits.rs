@@ -7,9 +7,9 @@ use retrial_model::{Commit, Entry, Fate, Model, PartitionTimeline, StoredRecord}
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
+use crate::anomalies::CommitAhead;
 use crate::check::{Check, Exclusion};
 use crate::required::{deliveries, offset_of};
-use crate::{anomalies::CommitAhead, delivery::is_program};
 
 /// `no-commit-passes-unprocessed`: no commit covers a record that was not finished.
 ///
@@ -139,7 +139,7 @@ impl<'a> Commits<'a> {
 }
 
 fn is_done_before(model: &Model<'_>, group: &str, entry: &Entry, commit: EventId) -> bool {
-    let is_aborted = is_program(model, group)
+    let is_aborted = model.runs_programs(group)
         && entry.effects.is_empty()
         && !entry.outputs.is_empty()
         && entry.outputs.iter().all(|output| model.transactions.may_be_aborted(output));

@@ -18,10 +18,6 @@ fn sink(model: &Model<'_>, group: &str) -> EffectKind {
     model.history.setup.groups.get(group).map_or(EffectKind::None, |group| group.effect)
 }
 
-pub(crate) fn is_program(model: &Model<'_>, group: &str) -> bool {
-    model.history.setup.groups.get(group).is_some_and(|group| group.program)
-}
-
 /// `processed-at-least-once`, `effect-at-least-once`: by the end of the trial the group has completed every
 /// acknowledged record.
 ///
@@ -60,7 +56,7 @@ fn all_done<'a>(
     requires_lost: bool,
     output: Option<&str>,
 ) -> Check<'a> {
-    let shown_by = if is_program(model, group) { Measure::Effects } else { measure };
+    let shown_by = if model.runs_programs(group) { Measure::Effects } else { measure };
     let works = LazyCell::new(|| model.consumption.works(group));
     let mut check = Check::default();
     let mut missing = Vec::new();
@@ -133,7 +129,7 @@ pub(crate) fn at_most_once<'a>(
         let events = measure.of(record.entry);
         check.checked += u64::from(!events.is_empty());
         let twice = match measure {
-            Measure::Processing if is_program(model, group) => {
+            Measure::Processing if model.runs_programs(group) => {
                 let counted = model.repeated_effect(group, &record.entry.effects);
                 if counted.is_none()
                     && events.len() > 1

@@ -9,6 +9,7 @@
 //! | `dispatch` | the entry point, [`check()`], and the preconditions for a verdict |
 //! | `check`, `anomalies` | the result types |
 //! | `required` | which records a group must process |
+//! | `order` | which item overtook another |
 //! | `delivery` | `processed-*`, `effect-*`, `surviving-records-processed` |
 //! | `commits` | `no-commit-passes-unprocessed` |
 //! | `work_order` | `effects-in-key-order`, `processed-in-order`, `topic-order` |
@@ -31,6 +32,7 @@ mod commits;
 mod delivery;
 mod dispatch;
 mod logs;
+mod order;
 mod outputs;
 mod ownership;
 mod progress;

@@ -12,6 +12,7 @@ use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 use crate::anomalies::{AppendedOutOfOrder, DeletedEarly, DuplicateAppend, KeySplit};
 use crate::anomalies::{LostWrite, SequenceGap};
 use crate::check::{Check, Exclusion, Unknown};
+use crate::order::Order;
 
 fn concerns(of: &str, id: &RecordId, partition: &TopicPartition) -> bool {
     is_part_of(&id.producer, of) || Model::matches_partition(partition, of)
@@ -141,7 +142,7 @@ pub(crate) fn partition_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a
 
 fn in_send_order<'a>(model: &'a Model<'a>, of: &'a str, by_key: bool) -> Check<'a> {
     let mut check = Check::of_logs(model);
-    let mut latest = HashMap::default();
+    let mut order = Order::new();
     let mut seen = HashSet::default();
     let mut late = Vec::new();
     for record @ &StoredRecord { id, key, partition, .. } in appended(model, of) {
@@ -150,17 +151,10 @@ fn in_send_order<'a>(model: &'a Model<'a>, of: &'a str, by_key: bool) -> Check<'
             continue;
         }
         let stream = (partition, &*model.history.event(sent).node, key.filter(|_| by_key));
-        let (mut is_first, mut overtaken_by) = (false, None);
-        for branch in record.branches().filter(|branch| seen.insert((*branch, partition, id))) {
-            is_first = true;
-            let last = latest.entry((branch, stream)).or_insert((sent, record));
-            if sent < last.0 {
-                overtaken_by.get_or_insert(last.1);
-            } else {
-                *last = (sent, record);
-            }
-        }
-        check.checked += u64::from(is_first);
+        let mut unseen =
+            record.branches().filter(|branch| seen.insert((*branch, partition, id))).peekable();
+        check.checked += u64::from(unseen.peek().is_some());
+        let overtaken_by = order.append(unseen.map(|branch| (branch, stream)), sent, record);
         late.extend(overtaken_by.map(|overtaking| AppendedOutOfOrder { late: record, overtaking }));
     }
     check.with(late)

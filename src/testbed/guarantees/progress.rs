@@ -7,6 +7,7 @@ use retrial_types::{Offset, TopicPartition};
 
 use crate::anomalies::{CommitLost, ForeignCommit, Lagging, Unsettled};
 use crate::check::{Check, Exclusion, Unknown};
+use crate::required::offset_of;
 
 /// `positions-follow-commits`: each member starts at the group's last accepted commit, and only members commit.
 ///
@@ -151,7 +152,7 @@ fn reads_alone(model: &Model<'_>, group: &str) -> bool {
     use GroupChange::{MemberJoined, OffsetsCommitted};
     let mut decisions =
         model.group(group).coordinator_events.iter().filter_map(|event| event.kind.group());
-    model.history.setup.groups.get(group).is_some_and(|group| group.program)
+    model.runs_programs(group)
         && model.consumption.group(group).is_some()
         && !decisions
             .any(|(_, change)| matches!(change, MemberJoined { .. } | OffsetsCommitted { .. }))
@@ -164,10 +165,7 @@ fn reached(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option
     model.last_commit(group, partition).or_else(|| {
         let start =
             model.positions_in(group, partition, model.partitions.last(partition)).last()?;
-        match start.kind.client()? {
-            ClientEvent::PositionSet { offset, .. } => Some(*offset),
-            _ => None,
-        }
+        offset_of(start)
     })
 }
 

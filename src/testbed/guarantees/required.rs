@@ -26,7 +26,7 @@ pub(crate) fn records<'a>(
     group: &'a str,
 ) -> impl Iterator<Item = Result<Required<'a>, Exclusion>> {
     let setup = &model.history.setup;
-    let is_program = setup.groups.get(group).is_some_and(|group| group.program);
+    let is_program = model.runs_programs(group);
     let all = with_unconfirmed(model, group, move |logged| {
         let Some(record) = model.stored.of(logged) else { return false };
         let producer = &record.id.producer;

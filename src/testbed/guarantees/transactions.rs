@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use retrial_history::{EventId, RecordId, TransactionOutcome};
 use retrial_model::{Fate, Model, ReportedOutcome, Transaction, is_part_of};
 use retrial_plan::{Exemption, Reference, Subject};
-use retrial_types::{Offset, SortedMap, SortedSet};
+use retrial_types::{SortedMap, SortedSet};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::anomalies::{
@@ -16,6 +16,7 @@ use crate::anomalies::{
 };
 use crate::anomalies::{Place, StuckStableOffset, Torn, TransactionOvertaken};
 use crate::check::{Check, Exclusion};
+use crate::order::Order;
 use crate::{logs::is_lost, reads::stored};
 
 /// `transactions-atomic`: either all records of a transaction are visible to `read_committed` consumers or none is, in
@@ -120,21 +121,15 @@ pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<
 pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     let mut check = Check::of_logs(model);
     let mut late = Vec::new();
-    let mut latest: HashMap<_, (&Transaction<'_>, Offset)> = HashMap::default();
+    let mut order = Order::new();
     for record in model.stored.all().filter(|record| Model::matches_partition(record.partition, of))
     {
         let Some(own) = model.transactions.of_record(record.id) else { continue };
         check.checked += 1;
-        let mut overtaken_by = None;
-        for branch in record.branches() {
-            let stream = (record.partition, branch, own.transactional_id);
-            let last = latest.entry(stream).or_insert((own, record.offset));
-            if (last.0.initialised, last.0.begun) > (own.initialised, own.begun) {
-                overtaken_by.get_or_insert(*last);
-            } else {
-                *last = (own, record.offset);
-            }
-        }
+        let streams =
+            record.branches().map(|branch| (record.partition, branch, own.transactional_id));
+        let overtaken_by =
+            order.append(streams, (own.initialised, own.begun), (own, record.offset));
         late.extend(
             overtaken_by
                 .map(|overtaking| TransactionOvertaken { late: (own, record.place()), overtaking }),

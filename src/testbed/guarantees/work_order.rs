@@ -6,7 +6,7 @@ use retrial_plan::EffectKind;
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged, Measure, OutputsSplit, Place};
-use crate::{check::Check, delivery::output_copies};
+use crate::{check::Check, delivery::output_copies, order::Order};
 
 /// The first completion of a record. Completions with the same partition and `stream` must be in offset order.
 struct Done<'a> {
@@ -24,8 +24,8 @@ struct Done<'a> {
 /// program must be in one partition for each key, and in order there. An entry of a keyed store must not end with an older
 /// value than it has had. If no key has two records, there is nothing to check.
 ///
-/// *Does not check* the order of two records that were never in the same log, repetitions (`effect-at-most-once` does), alternative effects, a key in several partitions
-/// (`key-order` does), or outputs without an id.
+/// *Does not check* the order of two records that were never in the same log, repetitions (`effect-at-most-once` does),
+/// alternative effects, a key in several partitions (`key-order` does), or outputs without an id.
 pub(crate) fn effects_in_key_order<'a>(
     model: &'a Model<'a>,
     group: &'a str,
@@ -103,7 +103,7 @@ pub(crate) fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Ch
 fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
     all.sort_by_key(|done| (done.output, done.event, done.record.partition, done.record.offset));
     let mut check = Check::default();
-    let mut furthest = HashMap::default();
+    let mut order = Order::new();
     let mut late = Vec::new();
     let (mut homes, mut split) = (HashMap::default(), Vec::new());
     for Done { record, event, stream, output } in all {
@@ -123,16 +123,9 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
                 }),
             );
         }
-        let mut overtaken_by = None;
-        for branch in branches.chain(stored.is_none().then_some(Branch::Main(0))) {
-            let stream = (record.partition, branch, stream, output);
-            let last = furthest.entry(stream).or_insert((record, event));
-            if last.0.offset > record.offset {
-                overtaken_by.get_or_insert(*last);
-            } else {
-                *last = (record, event);
-            }
-        }
+        let branches = branches.chain(stored.is_none().then_some(Branch::Main(0)));
+        let streams = branches.map(|branch| (record.partition, branch, stream, output));
+        let overtaken_by = order.append(streams, record.offset, (record, event));
         late.extend(
             overtaken_by.map(|overtaking| DoneOutOfOrder { late: (record, event), overtaking }),
         );
@@ -146,7 +139,7 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
 /// *Examines* the first delivery of every record. *Does not check* the order between producers.
 pub(crate) fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
-    let mut latest: HashMap<&str, (EventId, Logged<'_>)> = HashMap::default();
+    let mut order = Order::new();
     let mut seen = HashSet::default();
     let mut late = Vec::new();
     for (poll, delivery, id) in model.delivered_to(group) {
@@ -154,12 +147,12 @@ pub(crate) fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a>
         check.checked += 1;
 
         let record = Logged { place: (&delivery.partition, delivery.offset), id };
-        match latest.get(&*id.producer) {
-            Some((last, overtaking)) if sent < *last => {
-                late.push(DeliveredOutOfOrder { poll, late: record, overtaking: *overtaking });
-            }
-            _ => _ = latest.insert(&id.producer, (sent, record)),
-        }
+        let overtaken_by = order.append([&*id.producer], sent, record);
+        late.extend(overtaken_by.map(|overtaking| DeliveredOutOfOrder {
+            poll,
+            late: record,
+            overtaking,
+        }));
     }
     check.with(late)
 }

@@ -82,7 +82,7 @@ pub(super) fn dirty_reads(case: &Case<'_>, group: &str, all: &[DirtyRead<'_>]) -
 
 fn why_read(case: &Case<'_>, group: &str, read: &DirtyRead<'_>) -> Reason {
     let Delivery { partition, offset, .. } = read.record;
-    if !case.history.setup.groups.get(group).is_some_and(|it| it.read_committed) {
+    if !case.reads_committed(group) {
         return Cause::ReadUncommitted.into();
     }
     let mut reason = why_visible(case, read.transaction, (partition, *offset));

@@ -17,13 +17,12 @@ use crate::violation::{Evidence, Reason};
 /// Returns the exemptions for a group that has not committed this record.
 pub(crate) fn of_lag(model: &Model<'_>, group: &str, record: &RecordAt) -> Vec<Exemption> {
     let RecordAt { partition, offset } = record;
-    let reads_committed = model.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
     let mut batches = model.transaction_outcomes.batches(partition).iter();
     let is_blocked = batches
         .any(|(batch, outcome)| *outcome == TransactionOutcome::Open && batch.base <= *offset);
     let mut all = of_ownership(model, group, partition);
     all.extend(applying([
-        (reads_committed && is_blocked, Exemption::OpenTransaction),
+        (model.reads_committed(group) && is_blocked, Exemption::OpenTransaction),
         (stale_commit(model, group, partition).is_some(), Exemption::StaleCommit),
         (
             has_failed(model, group, model.last_progress(group, partition)),

@@ -98,6 +98,11 @@ impl<'a> Model<'a> {
         first.is_some_and(|first| first != group)
     }
 
+    /// True if the members of the group are real programs.
+    pub fn runs_programs(&self, group: &str) -> bool {
+        self.history.setup.groups.get(group).is_some_and(|group| group.program)
+    }
+
     /// True if the group's consumers use `read_committed`.
     pub fn reads_committed(&self, group: &str) -> bool {
         self.history.setup.groups.get(group).is_some_and(|group| group.read_committed)
