@@ -30,7 +30,7 @@ fn count_causes(trial: &Trial, label: &str, causes: &mut Causes) {
     let mut seen = BTreeMap::new();
     for &guarantee in Guarantee::ALL {
         for subject in subjects(&trial.plan) {
-            let Verdict::Violated { violations } = judge.check(guarantee, &subject) else {
+            let Verdict::Violated { violations, .. } = judge.check(guarantee, &subject) else {
                 continue;
             };
             seen.extend(violations.into_iter().map(|it| ((guarantee, it.cause), it.what)));

@@ -153,7 +153,7 @@ fn run_seeds(seeds: Vec<u64>, entry: &Entry, change: fn(&mut Plan), done: impl F
 /// Returns the violations that the plan does not expect.
 fn violated(trial: &Trial) -> impl Iterator<Item = (Guarantee, &Violation)> + '_ {
     let all = trial.expectation_results.iter().filter(|it| !it.met).filter_map(|judgement| {
-        let Some(Verdict::Violated { violations }) = &judgement.verdict else { return None };
+        let Some(Verdict::Violated { violations, .. }) = &judgement.verdict else { return None };
         match &trial.plan.expectations[judgement.expectation] {
             Expectation::Guarantee { guarantee, .. } => Some((*guarantee, violations)),
             Expectation::Fact { .. } | Expectation::State(_) => None,

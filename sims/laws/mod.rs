@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{LazyLock, Mutex};
 
-use retrial_checker::{Checker, Trial, Verdict, Violation};
-use retrial_history::{ClientEvent, Event, EventKind, History, ProgramEvent};
+use retrial_checker::{Checker, Trial, Verdict};
+use retrial_history::{ClientEvent, Event, EventKind, History, ProgramEvent, Retention};
 use retrial_plan::{Guarantee, Subject};
 use retrial_report::{Origin, write_trace};
 use retrial_scenario::Scenario;
@@ -144,7 +144,7 @@ fn work(trial: &Trial) -> [Vec<&EventKind>; 2] {
     use ProgramEvent::{Processed, SendEnded, Sent};
     let is_work = |event: &&Event| {
         matches!(event.kind.program(), Some(Sent { .. } | SendEnded { .. } | Processed { .. }))
-            || (&*event.node == "billing/1"
+            || (event.node.starts_with("billing")
                 && matches!(event.kind.client(), Some(ClientEvent::PositionSet { .. })))
     };
     let events = &trial.history.events;
@@ -157,9 +157,10 @@ fn work(trial: &Trial) -> [Vec<&EventKind>; 2] {
 fn with_further_steps(trials: [&Trial; 2], [before, after]: [&Verdicts; 2]) -> Vec<Case> {
     use Guarantee::*;
     let [[early, late], [repeated, resumed]] = trials.map(work);
-    assert!(early == repeated, "seed {}: the further steps changed earlier events", trials[0].seed);
-    // The other half of `offsets-agree` is about the final commits.
-    let is_reuse = |violation: &Violation| &*violation.anomaly == "inconsistent-offsets";
+    if early != repeated {
+        let breach = Some("the further steps changed earlier events".into());
+        return vec![Case { law: Law::Later, verdict: "the seed is the same".into(), breach }];
+    }
     let applies = |guarantee| match guarantee {
         LagDrains
         | GroupSettles
@@ -172,9 +173,6 @@ fn with_further_steps(trials: [&Trial; 2], [before, after]: [&Verdicts; 2]) -> V
         | EffectExactlyOnce
         | SurvivingRecordsProcessed
         | NoSkip => resumed.iter().all(|event| event.program().is_none()),
-        OffsetsAgree => {
-            matches!(&before[&guarantee], Verdict::Violated { violations } if violations.iter().any(is_reuse))
-        }
         _ => true,
     };
     let violated = before.iter().filter(|(guarantee, verdict)| {
@@ -193,8 +191,7 @@ fn with_idle_settings(trial: &Trial, before: &Verdicts) -> Vec<Case> {
     let mut history = trial.history.clone();
     for topic in history.setup.topics.values_mut() {
         topic.compacted = true;
-        topic.retention = Some(std::time::Duration::ZERO);
-        topic.tombstone_retention = Some(std::time::Duration::ZERO);
+        topic.retention = Retention::default();
     }
     let cases = verdicts(&history).into_iter().map(|(guarantee, verdict)| {
         let differs = word(&verdict) != word(&before[&guarantee]);

@@ -3,6 +3,8 @@
 use rand::{RngExt as _, SeedableRng as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 
+use Consumer::*;
+
 /// The second at which the further steps begin. Nearly every trial has finished its work by then.
 pub const LATER: u64 = 20;
 
@@ -15,11 +17,15 @@ pub struct Generated {
 pub fn generate(seed: u64) -> Generated {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let (brokers, partitions) = (rng.random_range(1..=2), rng.random_range(1..=2));
-    let mut generator = Generator { rng, brokers, partitions };
+    let consumer = *[Group, Group, Group, TwoMembers, ShareGroup, Reader].choose(&mut rng).unwrap();
+    let mut generator = Generator { rng, brokers, partitions, consumer };
     let mut scenario = generator.cluster() + &generator.producers() + &generator.group();
     for _ in 0..generator.rng.random_range(2..=4) {
         scenario += &generator.fault();
     }
+    // Both trials then have the same timers until the further steps. Of timers with one deadline, madsim fires first
+    // whichever its heap yields, which depends on all others.
+    scenario += &step(LATER * 1000, "note", "say = 'later'");
     Generated { scenario, further_steps: generator.further_steps() }
 }
 
@@ -32,7 +38,17 @@ fn outage(from: u64, until: u64, action: &str, node: &str) -> String {
     step(from, action, &node) + &step(until, "restart", &node)
 }
 
+/// What `billing` is.
+#[derive(Clone, Copy, PartialEq)]
+enum Consumer {
+    Group,
+    TwoMembers,
+    ShareGroup,
+    Reader,
+}
+
 struct Generator {
+    consumer: Consumer,
     rng: ChaCha8Rng,
     brokers: u32,
     partitions: u32,
@@ -114,6 +130,11 @@ impl Generator {
         )
     }
 
+    /// Returns the machine of a consumer.
+    fn member(&self) -> &'static str {
+        if self.consumer == Reader { "billing" } else { "billing/1" }
+    }
+
     fn group(&mut self) -> String {
         let application = self.pick(&[
             "app.loop = ['poll', 'commit', 'process']; config.enable.auto.commit = false",
@@ -124,26 +145,37 @@ impl Generator {
         let reset = self.pick(&["earliest", "earliest", "earliest", "latest"]);
         let isolation = self.pick(&["read_committed", "read_uncommitted"]);
         let start = self.pick(&["0s", "0s", "0s", "900ms", "3500ms"]);
-        format!(
-            "[groups.billing]
-            topics = ['orders']
-            start = '{start}'
-            app.process = '90ms'
-            config.auto.offset.reset = '{reset}'
-            config.isolation.level = '{isolation}'
-            config.session.timeout.ms = 2000
-            config.heartbeat.interval.ms = 600
-            config.metadata.max.age.ms = 8000
-            {application}
-            {effect}\n"
-        )
+        let common =
+            format!("start = '{start}'\napp.process = '90ms'\nconfig.metadata.max.age.ms = 8000");
+        let settings =
+            format!("config.auto.offset.reset = '{reset}'\nconfig.isolation.level = '{isolation}'");
+        let members = if self.consumer == Group { 1 } else { 2 };
+        let group = format!("[groups.billing]\ntopics = ['orders']\nmembers = {members}\n{common}");
+        match self.consumer {
+            Group | TwoMembers => format!(
+                "{group}
+                config.session.timeout.ms = 2000
+                config.heartbeat.interval.ms = 600
+                {settings}\n{application}\n{effect}\n"
+            ),
+            ShareGroup => {
+                let (steps, _) = application.split_once('\n').unwrap();
+                format!("{group}\n{steps}\n{}\n", settings.replace("config.", "share.share."))
+            }
+            Reader => format!(
+                "[readers.billing]
+                assign = ['orders-0']
+                group-id = 'billing'
+                {common}\n{settings}\n{application}\n"
+            ),
+        }
     }
 
     fn fault(&mut self) -> String {
         let at = self.rng.random_range(1000..4000);
         let until = at + self.rng.random_range(300..4000);
         match self.rng.random_range(0..9) {
-            0..=1 => outage(at, until, "crash", "billing/1"),
+            0..=1 => outage(at, until, "crash", self.member()),
             // Held requests are overtaken by later ones, and held responses cause duplicates.
             2..=4 => {
                 let link = self.pick(&["shop -> b1", "shop -> b1", "b1 -> shop"]);
@@ -173,9 +205,9 @@ impl Generator {
             2 => step(at, "delete-records", "partition = 'orders-0'; before = 'end'"),
             3 => deletion + &step(at, "delete-topic", "topic = 'invoices'"),
             4 => deletion + &step(at + 1000, "create-topic", "topic = 'orders'"),
-            5 => step(at, "stop", "node = 'billing/1'"),
-            6 => outage(at, at + 500, "crash", "billing/1"),
-            7 => {
+            5 => step(at, "stop", &format!("node = '{}'", self.member())),
+            6 => outage(at, at + 500, "crash", self.member()),
+            7 if self.consumer == Group => {
                 compaction
                     + &outage(at, at + 3000, "stop", "billing/1")
                     + &step(at + 2000, "reset-offsets", "group = 'billing'; to = 'beginning'")

@@ -142,6 +142,12 @@ impl Trace {
                 let mut own = later.take_while(|next| next["event"] != "transaction-begun");
                 !own.any(|end| end["result"] == "commit" && end["outcome"] == "Ok")
             }
+            "outside-assignment" => self.acks().filter(|ack| ack["record"] == id).all(|ack| {
+                let first =
+                    self.all("position-set").find(|start| start["partition"] == ack["partition"]);
+                received.is_none()
+                    && first.is_none_or(|first| number(&first["offset"]) > number(&ack["offset"]))
+            }),
             "lost-by-kafka" => {
                 self.acks().all(|ack| ack["record"] != id || ack["offset"] == -1)
                     && self.listed("log").all(|(_, left)| left["id"] != id)

@@ -272,7 +272,7 @@ fn early_commits(trial: &Trial, is_own: &dyn Fn(&Violation) -> bool) -> Vec<Stri
     let groups = results.filter_map(|(expectation, result)| match (expectation, &result.verdict) {
         (
             Expectation::Guarantee { guarantee: Guarantee::NoCommitPassesUnprocessed, of, .. },
-            Some(Verdict::Violated { violations }),
+            Some(Verdict::Violated { violations, .. }),
         ) => violations.iter().any(is_own).then(|| of.clone()),
         _ => None,
     });

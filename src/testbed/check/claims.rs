@@ -472,7 +472,7 @@ fn is_unexpected(violation: &Violation) -> bool {
 
 fn violations(result: &ExpectationResult) -> Vec<&Violation> {
     match &result.verdict {
-        Some(Verdict::Violated { violations }) if !result.met => violations.iter().collect(),
+        Some(Verdict::Violated { violations, .. }) if !result.met => violations.iter().collect(),
         _ => Vec::new(),
     }
 }

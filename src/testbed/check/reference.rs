@@ -206,7 +206,7 @@ fn outlasts_further_input(attempt: &Attempt, warm_up: &Trial) -> bool {
     let missing = |trial: &Trial| {
         let results = attempt.stage.claims.iter().zip(&trial.expectation_results);
         let losses = results.flat_map(|(claim, result)| match (claim.symptom, &result.verdict) {
-            (Symptom::Loss, Some(Verdict::Violated { violations })) => &violations[..],
+            (Symptom::Loss, Some(Verdict::Violated { violations, .. })) => &violations[..],
             _ => &[],
         });
         let records = losses.flat_map(|loss| &loss.records);

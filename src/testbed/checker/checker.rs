@@ -80,7 +80,7 @@ impl<'a> Checker<'a> {
             Status::Violated => {
                 let kill = self.kill_of_printer(guarantee, of);
                 let violations = violations.into_iter().map(|it| with_caveat(it, kill));
-                Verdict::Violated { violations: violations.collect() }
+                Verdict::Violated { violations: violations.collect(), excluded }
             }
             Status::Unknown(Unknown::NothingToCheck) if is_caller => {
                 let reason = match guarantee {

@@ -144,14 +144,14 @@ fn expectations(plan: &Plan, checker: &Checker<'_>) -> Vec<ExpectationResult> {
             let seen = checker.check_output(*guarantee, of, output.as_deref());
             let met = match (&seen, verdict) {
                 (Verdict::Holds { .. }, ExpectedVerdict::Holds) => true,
-                (Verdict::Violated { violations }, ExpectedVerdict::Holds) => {
+                (Verdict::Violated { violations, .. }, ExpectedVerdict::Holds) => {
                     violations.iter().all(|violation| {
                         except
                             .iter()
                             .any(|it| checker.invariants.covers(&checker.model, *it, of, violation))
                     })
                 }
-                (Verdict::Violated { violations }, ExpectedVerdict::Violated) => {
+                (Verdict::Violated { violations, .. }, ExpectedVerdict::Violated) => {
                     concerns(violations, records.as_deref())
                         && count.as_ref().is_none_or(|count| compare(count, concerned(violations)))
                         && has_causes(violations, causes)

@@ -2,10 +2,12 @@
 //!
 //! This changes no verdict, only the evidence that a verdict claims. So in doubt a fault does not count.
 
-use retrial_history::{ClientEvent, Delivery, Event, EventId, FaultKind, ProgramEvent, RecordId};
-use retrial_model::{END, Model, first_after, machine_of};
+use retrial_history::{
+    ClientEvent, Delivery, Event, EventId, FaultKind, NodeName, ProgramEvent, RecordId,
+};
+use retrial_model::{END, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, first_after, machine_of};
 use retrial_plan::{Guarantee, Reference, Subject};
-use retrial_types::{Offset, SortedMap, TopicPartition, node_id};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition, node_id};
 
 /// Periods of a history, each with its first and its last event.
 #[derive(Default)]
@@ -35,13 +37,15 @@ pub(crate) struct Exposure<'m> {
     stored: Periods,
     /// The same for a record with a single replica, which also depends on that broker's recovery from a crash.
     stored_once: Periods,
+    /// The topics of the work. It is empty if the work may be in any.
+    topics: SortedSet<&'m str>,
 }
 
 impl<'m> Exposure<'m> {
     pub(crate) fn of(model: &'m Model<'m>, guarantee: Guarantee, of: &'m str) -> Self {
         use Guarantee::*;
-        let (clients, cluster, stored, stored_once) = Default::default();
-        let mut exposure = Exposure { model, clients, cluster, stored, stored_once };
+        let (clients, cluster, stored, stored_once, topics) = Default::default();
+        let mut exposure = Exposure { model, clients, cluster, stored, stored_once, topics };
         let setup = &model.history.setup;
         match guarantee {
             ReplicasAgree | QuorumAgrees | ClusterHeals => exposure.cluster.add(EventId(0), END),
@@ -88,14 +92,33 @@ impl<'m> Exposure<'m> {
             BrokerCrash => meets(&self.stored_once),
             _ => false,
         };
-        let is_in_cluster = places.iter().all(|place| node_id(place).is_some());
+        let is_in_cluster = places.iter().all(|place| self.is_served_by(place));
         (is_in_cluster && (harms_storage || meets(&self.cluster)))
             || self.clients.iter().any(|(client, work)| {
                 places.iter().all(|place| self.depends_on(client, place)) && meets(work)
             })
     }
 
-    /// True for the client's own machine, a node of the cluster, and a machine to which it has sent a request.
+    /// True for a node of the cluster, unless it is no controller and has had no replica that the work needs.
+    fn is_served_by(&self, node: &str) -> bool {
+        let is_needed = |topic: &str| {
+            self.topics.contains(topic) || [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&topic)
+        };
+        let mut needed = self
+            .model
+            .partitions
+            .all()
+            .filter(|(partition, _)| is_needed(partition.topic.as_str()));
+        let is_among = |nodes: &[NodeName]| nodes.iter().any(|other| **other == *node);
+        node_id(node).is_some()
+            && (self.topics.is_empty()
+                || is_among(&self.model.history.setup.voters)
+                || needed.any(|(_, timeline)| {
+                    timeline.logs.contains_key(node) || is_among(timeline.replicas())
+                }))
+    }
+
+    /// True for the client's own machine, a node that serves it, and a machine to which it has sent a request.
     fn depends_on(&self, client: &str, machine: &str) -> bool {
         let is_request = |event: &Event| matches!(event.kind.program(), Some(ProgramEvent::PeerRequested { peer, .. }) if **peer == *machine);
         let model = self.model;
@@ -104,7 +127,7 @@ impl<'m> Exposure<'m> {
                 || model.history.setup.servers.iter().any(|server| **server == *client)
         };
         client == machine
-            || node_id(machine).is_some()
+            || self.is_served_by(machine)
             || (is_real() && model.events_on(client, ..).any(is_request))
     }
 
@@ -149,7 +172,10 @@ impl<'m> Exposure<'m> {
         let (mut sends, mut is_in_transaction, mut since) = (0_u64, false, None);
         for event in self.model.events_on(producer, ..) {
             match event.kind.program() {
-                Some(ProgramEvent::Sent { .. }) => sends += 1,
+                Some(ProgramEvent::Sent { topic, .. }) => {
+                    self.topics.insert(topic);
+                    sends += 1;
+                }
                 Some(ProgramEvent::SendEnded { .. }) => sends = sends.saturating_sub(1),
                 Some(ProgramEvent::TransactionBegun) => is_in_transaction = true,
                 Some(ProgramEvent::TransactionEnded { .. }) => is_in_transaction = false,
@@ -192,6 +218,11 @@ impl<'m> Exposure<'m> {
     fn add_deliveries(&mut self, guarantee: Guarantee, group: &'m str) {
         use Guarantee::*;
         let model = self.model;
+        let setup = &model.history.setup;
+        let outputs =
+            setup.producers.iter().filter(|(producer, _)| model.works_for(producer, group));
+        let topics = model.topics_of(group).iter().chain(outputs.map(|(_, output)| &output.topic));
+        self.topics.extend(topics.map(|topic| &**topic));
         // A record that has not been delivered yet can be lost or delayed, but not repeated.
         let covers_waiting = !matches!(
             guarantee,

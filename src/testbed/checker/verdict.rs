@@ -33,6 +33,8 @@ pub enum Verdict {
     Violated {
         /// Never empty.
         violations: Vec<Violation>,
+        /// The number of excluded items, by exemption.
+        excluded: SortedMap<Exemption, u64>,
     },
     /// There was nothing to check, or not enough is known.
     Unknown {
@@ -70,21 +72,25 @@ impl Verdict {
             Verdict::Violated { .. } => 4,
         };
         if rank(&other) > rank(&self) {
-            return other;
+            return other.and(self);
+        }
+        if let Verdict::Holds { excluded, .. } | Verdict::Violated { excluded, .. } = &mut self
+            && let Verdict::Holds { excluded: more, .. } | Verdict::Violated { excluded: more, .. } =
+                &other
+        {
+            more.iter()
+                .for_each(|(exemption, count)| *excluded.entry(*exemption).or_default() += count);
         }
         match (&mut self, other) {
-            (Verdict::Violated { violations }, Verdict::Violated { violations: more }) => {
+            (Verdict::Violated { violations, .. }, Verdict::Violated { violations: more, .. }) => {
                 violations.extend(more)
             }
             (
-                Verdict::Holds { examined, excluded, exclusions, .. },
-                Verdict::Holds { examined: more, excluded: others, exclusions: further, .. },
+                Verdict::Holds { examined, exclusions, .. },
+                Verdict::Holds { examined: more, exclusions: further, .. },
             ) => {
                 *examined += more;
                 exclusions.extend(further);
-                for (exemption, count) in others {
-                    *excluded.entry(exemption).or_default() += count;
-                }
             }
             _ => {}
         }
@@ -102,7 +108,7 @@ impl Verdict {
                 parts.chain(caveat.map(str::to_owned)).collect::<Vec<_>>().join("; ")
             }
             Verdict::Unknown { reason, .. } => format!("unknown: {reason}"),
-            Verdict::Violated { violations } => {
+            Verdict::Violated { violations, excluded } => {
                 let causes: SortedSet<Cause> = violations.iter().map(|it| it.cause).collect();
                 let causes: Vec<_> = causes.into_iter().map(|cause| cause.to_string()).collect();
                 let records: Vec<_> = records_of(violations).into_iter().collect();
@@ -118,7 +124,12 @@ impl Verdict {
                     true => violations[0].what.to_string(),
                     false => places.collect::<Vec<_>>().join(", "),
                 };
-                format!("violated: {what} ({})", causes.join(", "))
+                let verdict = format!("violated: {what} ({})", causes.join(", "));
+                [verdict]
+                    .into_iter()
+                    .chain(describe_excluded(excluded))
+                    .collect::<Vec<_>>()
+                    .join("; ")
             }
         }
     }

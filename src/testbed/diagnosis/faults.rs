@@ -62,7 +62,7 @@ pub(crate) fn faults_of<'a>(model: &Model<'a>) -> Vec<Fault<'a>> {
     });
     let known = events.iter().copied().chain(recoveries).chain(model.heals.iter().map(|it| it.0));
     let known: HashSet<EventId> = known.filter_map(step_of).collect();
-    let is_routine = |event: &Event| matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if history.setup.routine_steps.contains(step));
+    let is_routine = |step: &Event| model.action_of(step).is_some_and(|action| action.is_routine());
     events.extend(model.steps.iter().filter(|it| !known.contains(&it.id) && !is_routine(it)));
     let faults = events.into_iter().map(|event| Fault {
         event,

@@ -146,7 +146,7 @@ anomalies! {
     /// An acknowledged record is not at its offset in the final log.
     LostWrite { acked: &'a Acked<'a> }
     /// An acknowledged record was deleted earlier than retention or a `DeleteRecords` request allows.
-    DeletedEarly { acked: &'a Acked<'a> }
+    DeletedEarly { acked: &'a Acked<'a>, deletion: EventId }
     /// A record is in the logs twice.
     DuplicateAppend { first: &'a StoredRecord<'a>, again: &'a StoredRecord<'a> }
     /// A record was appended after one that was sent later.

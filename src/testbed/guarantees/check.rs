@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use retrial_history::{Event, EventId, Question, RecordId, Setup};
-use retrial_model::{HiddenWork, MissingFinalState, Model};
+use retrial_model::{Effect, HiddenWork, MissingFinalState, Model};
 use retrial_plan::Exemption;
 use retrial_types::TopicPartition;
 
@@ -117,6 +117,17 @@ impl<'a> Check<'a> {
         model
             .missing_final_state()
             .map_or_else(check, |reason| Check::unknown(Unknown::NoEnd(reason)))
+    }
+
+    /// Runs a check on the effects that exist at the end, and on those that existed before each loss. Returns the latest result
+    /// with an anomaly, or else the one that examined the most.
+    pub(crate) fn at_checkpoints(
+        effects: impl Iterator<Item = Effect<'a>>,
+        check: impl Fn(EventId) -> Self,
+    ) -> Self {
+        let rank = |check: &Self| if check.anomalies.is_empty() { check.checked } else { u64::MAX };
+        let checks = Effect::checkpoints(effects).map(check);
+        checks.min_by_key(|check| std::cmp::Reverse(rank(check))).unwrap_or_default()
     }
 
     /// Begins a check of what the logs have had. If they were not read back it cannot hold, but its anomalies stand.

@@ -7,12 +7,12 @@
 use std::cell::LazyCell;
 
 use retrial_history::EventId;
-use retrial_model::{Entry, Model, SeenRecord, StoredRecord};
+use retrial_model::{Effect, Entry, Model, SeenRecord};
 use retrial_plan::{EffectKind, Exemption};
 
 use crate::anomalies::{CopyRepeated, Measure, Repeated, Survival, Unprocessed};
 use crate::check::{Check, Exclusion, Unknown};
-use crate::{logs::coexisted, required};
+use crate::required;
 
 fn sink(model: &Model<'_>, group: &str) -> EffectKind {
     model.history.setup.groups.get(group).map_or(EffectKind::None, |group| group.effect)
@@ -144,19 +144,12 @@ pub(crate) fn at_most_once<'a>(
             }
             Measure::Processing => events.first_chunk().copied(),
             Measure::Effects if sink == EffectKind::Upsert => None,
-            Measure::Effects if output.is_some() => {
-                let there = events
-                    .iter()
-                    .filter(|it| model.is_at(group, model.kind_of_effect(**it), output));
-                model.repeated_effect(group, &there.copied().collect::<Vec<_>>())
-            }
-            Measure::Effects => model.repeated_effect(group, events),
-        };
-        let twice = match measure {
             Measure::Effects => {
-                twice.or_else(|| repeated_before_loss(model, group, output, [record.entry; 2]))
+                let effects = effects_at(model, group, record.entry, output);
+                (1..effects.len()).find_map(|later| {
+                    repetition(model, group, [&effects[..later], &effects[later..=later]], &effects)
+                })
             }
-            Measure::Processing => twice,
         };
         repeated.extend(twice.map(|done| Repeated { record, measure, done }));
     }
@@ -180,39 +173,39 @@ fn abort_of_output(model: &Model<'_>, entry: &Entry) -> Option<EventId> {
     Some(model.transactions.of_record(output)?.last_event)
 }
 
-/// Returns the committed copies of the records that are effects of this one, each with the event of its effect.
-pub(crate) fn output_copies<'a>(
+/// Returns the effects that a record has had: all, or those at the output with this name.
+pub(crate) fn effects_at<'a>(
     model: &'a Model<'a>,
-    group: &'a str,
-    entry: &'a Entry,
-) -> impl Iterator<Item = (&'a StoredRecord<'a>, EventId)> {
-    let outputs = entry
-        .outputs
-        .iter()
-        .filter(move |output| model.consumption.original(group, output) == *output);
-    let copies = outputs.flat_map(|output| model.stored.copies(output));
-    copies
-        .filter(|copy| copy.is_visible())
-        .filter_map(|copy| Some((copy, entry.effect_of(copy.id)?)))
+    group: &str,
+    entry: &Entry,
+    output: Option<&str>,
+) -> Vec<Effect<'a>> {
+    let mut effects = model.effects_of(group, entry);
+    effects.retain(|effect| model.is_at(group, model.kind_of_effect(effect.event), output));
+    effects
 }
 
-/// Returns an effect of each entry, if they are of one kind and were in the log together before Kafka lost either.
-fn repeated_before_loss(
+/// Returns an effect from each list, if they existed together and repeat the work: they are of one kind, or one is an
+/// alternative although the others among `all` complete the work.
+fn repetition(
     model: &Model<'_>,
     group: &str,
-    output: Option<&str>,
-    [one, other]: [&Entry; 2],
+    [firsts, seconds]: [&[Effect<'_>]; 2],
+    all: &[Effect<'_>],
 ) -> Option<[EventId; 2]> {
-    output_copies(model, group, one).find_map(|(first, done)| {
-        let kind = model.kind_of_effect(done);
-        let (_, again) = output_copies(model, group, other).find(|(second, again)| {
-            (first.is_lost() || second.is_lost())
-                && first.place() != second.place()
-                && coexisted(first, second)
-                && model.kind_of_effect(*again) == kind
-        })?;
-        model.is_at(group, kind, output).then_some([done, again])
-    })
+    let is_superfluous = |effect: &Effect<'_>| {
+        let others =
+            all.iter().filter(|other| other.event != effect.event && other.coexisted(effect));
+        model.is_alternative(group, effect.event)
+            && model.completes(group, &others.map(|other| other.event).collect::<Vec<_>>())
+    };
+    let mut pairs =
+        firsts.iter().flat_map(|first| seconds.iter().map(move |second| [first, second]));
+    let pair = pairs.find(|[first, second]| {
+        let is_same_kind = model.kind_of_effect(first.event) == model.kind_of_effect(second.event);
+        first.coexisted(second) && (is_same_kind || is_superfluous(first) || is_superfluous(second))
+    });
+    pair.map(|pair| pair.map(|effect| effect.event))
 }
 
 /// Returns the anomaly if the work was repeated across these two copies of a record.
@@ -223,23 +216,17 @@ fn both_done<'a>(
     output: Option<&str>,
     [one, other]: [SeenRecord<'a>; 2],
 ) -> Option<CopyRepeated<'a>> {
-    let [first, second] = [one, other].map(|copy| measure.of(copy.entry));
     let is_forwarded = [one, other]
         .iter()
         .filter_map(|it| it.entry.record.as_ref())
         .any(|id| model.consumption.original(group, id) != id);
-    let pairs = first.iter().flat_map(|a| second.iter().map(move |b| [*a, *b]));
-    let mut pairs = pairs
-        .filter(|pair| pair.iter().all(|it| model.is_at(group, model.kind_of_effect(*it), output)));
     let [a, b] = match measure {
-        Measure::Processing => pairs.next().filter(|_| is_forwarded)?,
-        Measure::Effects => pairs
-            .find(|[a, b]| {
-                model.kind_of_effect(*a) == model.kind_of_effect(*b)
-                    || (model.is_alternative(group, *a) && model.completes(group, second))
-                    || (model.is_alternative(group, *b) && model.completes(group, first))
-            })
-            .or_else(|| repeated_before_loss(model, group, output, [one.entry, other.entry]))?,
+        Measure::Processing if !is_forwarded => return None,
+        Measure::Processing => [*one.entry.processed.first()?, *other.entry.processed.first()?],
+        Measure::Effects => {
+            let both = [one, other].map(|copy| effects_at(model, group, copy.entry, output));
+            repetition(model, group, [&both[0], &both[1]], &both.concat())?
+        }
     };
     Some(CopyRepeated { measure, copies: [(one, a), (other, b)] })
 }

@@ -43,9 +43,9 @@ pub(crate) fn acked_records_survive<'a>(model: &'a Model<'a>, of: &'a str) -> Ch
             check.exclude(Exclusion::of(acked.record, Exemption::AcksZero, acked.event));
             continue;
         };
-        if model.early_deletion(acked).is_some() {
+        if let Some(deletion) = model.early_deletion(acked) {
             check.checked += 1;
-            early.push(DeletedEarly { acked });
+            early.push(DeletedEarly { acked, deletion });
         } else if check.examine(is_lost(model, stored)) == Some(true) {
             lost.push(LostWrite { acked });
         }
@@ -83,7 +83,7 @@ pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
     let mut duplicates = Vec::new();
     for again @ StoredRecord { id, .. } in appended(model, of) {
         let earlier = copies.entry((&*id.producer, id.number)).or_default();
-        let mut others = earlier.iter().copied().filter(|first| coexisted(first, again));
+        let mut others = earlier.iter().copied().filter(|first| first.coexisted(again));
         let retried = others.clone().find(|first| first.id == *id);
         let resent = others.find(|first| first.is_visible() && again.is_visible());
         let subject = match (retried, resent) {
@@ -98,18 +98,6 @@ pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
         earlier.push(again);
     }
     check.with(duplicates).or_unknown(possible_resend(model, of))
-}
-
-/// True if neither record was appended in place of the other, after a truncation or in a recreated topic.
-pub(crate) fn coexisted(one: &StoredRecord<'_>, other: &StoredRecord<'_>) -> bool {
-    if one.partition == other.partition {
-        return one.shares_branch(other);
-    }
-    let both_appended = one.since.max(other.since);
-    one.generation == other.generation
-        && [one, other]
-            .iter()
-            .all(|record| record.fate.loss().is_none_or(|loss| loss > both_appended))
 }
 
 /// Returns the first two committed records that may be copies of one, because different senders wrote equal content.
@@ -167,7 +155,7 @@ fn is_second_copy(model: &Model<'_>, record @ &StoredRecord { id, .. }: &StoredR
     id.attempt > 1
         && model.is_program(&id.producer)
         && model.transactions.of_record(id).is_none()
-        && earlier.any(|first| coexisted(first, record))
+        && earlier.any(|first| first.coexisted(record))
 }
 
 fn sequence_gaps<'a>(model: &'a Model<'a>, of: &'a str) -> Vec<SequenceGap<'a>> {

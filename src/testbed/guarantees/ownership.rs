@@ -1,9 +1,9 @@
 //! Guarantees about partition ownership in a group, and about rebalances.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
+use retrial_history::RemovalReason;
 use retrial_history::{ClientEvent, Event, EventId, GroupChange, Outcome, PartitionOffset};
-use retrial_history::{RemovalReason, TrialEvent};
 use retrial_model::{Assignment, CommitCall, Join, Model, Ownership};
 use retrial_plan::Exemption;
 use retrial_types::{SortedMap, TopicPartition};
@@ -112,12 +112,29 @@ fn late_revocations<'a>(
             revoked,
         })
     });
-    let (absent, late): (Vec<_>, _) =
-        late.partition(|it| setup.instance_ids.contains_key(&it.revoked.node));
-    absent.iter().for_each(|late| {
-        check.exclude(Exclusion::at(Exemption::StaticMemberAbsent, late.assigned))
+    let mut late: Vec<_> = late.collect();
+    late.retain(|late| {
+        let is_static = setup.instance_ids.contains_key(&late.revoked.node);
+        let timeout = timed_out_rebalance(model, group, late.assigned).filter(|_| is_static);
+        check
+            .excluded
+            .extend(timeout.map(|start| Exclusion::at(Exemption::StaticMemberAbsent, start)));
+        timeout.is_none()
     });
     late
+}
+
+/// Returns the start of the rebalance that led to an assignment, if it lasted for the rebalance timeout. Only then can it have
+/// ended without a member. Apache Kafka does not show the start, which is not before the previous assignment.
+fn timed_out_rebalance(model: &Model<'_>, group: &str, assigned: EventId) -> Option<EventId> {
+    let mut earlier = assignments(model, group, assigned).iter();
+    let previous = earlier.rfind(|(event, assignment)| *event < assigned && assignment.is_complete);
+    let previous = previous.map(|(event, _)| *event).unwrap_or_default();
+    let mut changes = model.group_changes(group, previous..assigned);
+    let start = changes.find(|(_, change)| matches!(change, GroupChange::RebalanceStarted { .. }));
+    let start = start.map_or(model.history.event(previous), |(event, _)| event);
+    let lasted = Duration::from_nanos(model.history.event(assigned).at - start.at);
+    (lasted >= model.history.setup.groups[group].rebalance_timeout).then_some(start.id)
 }
 
 /// `zombies-cannot-commit`: a member cannot commit for a partition that it still believes it owns, once a member of a
@@ -130,31 +147,33 @@ pub(crate) fn zombies_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) ->
     for call in &model.group(group).commit_calls {
         let Some((ended, outcome)) = call.ended else { continue };
         let lost = (*outcome == Outcome::Ok).then(|| lost_partition(model, group, call)).flatten();
-        let subject = match lost {
-            Some((_, own, _)) if model.was_emptied(group, own, ended) => {
-                Err(Exclusion::at(Exemption::EmptyGroup, ended))
-            }
-            lost => Ok(lost),
+        let subject = match lost.and_then(|_| emptying(model, group, call.invoked, ended)) {
+            Some(emptied) => Err(Exclusion::at(Exemption::EmptyGroup, emptied)),
+            None => Ok(lost),
         };
-        zombies.extend(check.examine(subject).flatten().map(|(partition, _, winner)| {
-            ZombieCommit {
-                partition,
-                winner,
-                sent: call.invoked,
-                accepted: model.history.event(ended),
-            }
+        zombies.extend(check.examine(subject).flatten().map(|(partition, winner)| ZombieCommit {
+            partition,
+            winner,
+            sent: call.invoked,
+            accepted: model.history.event(ended),
         }));
     }
     check.with(zombies)
 }
 
-/// Returns a partition of the commit that the member had lost without noticing, with the member's last join and the new
-/// owner's.
+/// Returns the event at which the group became empty, if it was empty at any time between the two events.
+fn emptying(model: &Model<'_>, group: &str, from: EventId, to: EventId) -> Option<EventId> {
+    let first = assignments(model, group, from).len().saturating_sub(1);
+    let mut current = assignments(model, group, to)[first..].iter();
+    current.find(|(_, assignment)| assignment.members.is_empty()).map(|(event, _)| *event)
+}
+
+/// Returns a partition of the commit that the member had lost without noticing, with the new owner's join.
 fn lost_partition<'a>(
     model: &'a Model<'a>,
     group: &str,
     call: &CommitCall<'a>,
-) -> Option<(&'a TopicPartition, EventId, &'a Event)> {
+) -> Option<(&'a TopicPartition, &'a Event)> {
     let log = model.group(group);
     let before = &log.joins[..log.joins.partition_point(|it| it.event.id < call.invoked)];
     let (own, later) =
@@ -166,7 +185,7 @@ fn lost_partition<'a>(
         let mut ownerships = log.ownerships.get(partition)?.iter();
         let is_held =
             ownerships.any(|it| it.began.node == *call.member && it.includes(call.invoked));
-        is_held.then_some((partition, own.event.id, winner.event))
+        is_held.then_some((partition, winner.event))
     })
 }
 
@@ -256,9 +275,9 @@ pub(crate) fn static_members_keep_partitions<'a>(
                 stop: model.history.event(stop),
                 after: after.event,
             };
-            let subject = match is_disturbed(model, group, before.generation, &restart) {
-                true => Err(Exclusion::at(Exemption::DisturbedRestart, stop)),
-                false => Ok(restart),
+            let subject = match disturbance(model, group, before.generation, &restart) {
+                Some(event) => Err(Exclusion::at(Exemption::DisturbedRestart, event)),
+                None => Ok(restart),
             };
             moved.extend(check.examine(subject).filter(|it| it.before.kind != it.after.kind));
         }
@@ -266,38 +285,40 @@ pub(crate) fn static_members_keep_partitions<'a>(
     check.with(moved)
 }
 
-/// True if anything but this restart may have changed the group since the member's last join.
-fn is_disturbed(
+/// Returns an event other than this restart that may have changed the group since the member's last join.
+fn disturbance(
     model: &Model<'_>,
     group: &str,
     generation: i32,
     restart: &StaticRebalance<'_>,
-) -> bool {
+) -> Option<EventId> {
     let StaticRebalance { before, stop, after } = *restart;
     let settled = assignments(model, group, stop.id).iter().rfind(|(_, it)| it.is_complete);
     let Some((since, _)) = settled.filter(|(_, it)| it.generation == generation) else {
-        return true;
+        return Some(settled.map_or(before.id, |(other_generation, _)| *other_generation));
     };
     let window = before.id.min(*since)..after.id;
     let setup = &model.history.setup;
     // A rolling deployment reaches this member some time after the step fires.
     let started = model.stops(&stop.node).rfind(|(it, _)| *it < stop.id).map(|(it, _)| it);
     let deploys = started.unwrap_or_default().min(window.start)..window.end;
-    let is_deployed = model.steps.iter().any(|event| {
-        matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. })
-            if deploys.contains(&event.id) && setup.groups[group].reconfigured_by.contains(step))
-    });
+    let deployment = model
+        .reconfiguration(&setup.groups[group].members, deploys.end)
+        .filter(|step| deploys.contains(step));
     let mut partitions =
         model.partitions.all().filter(|(it, _)| model.topics_of(group).contains(&it.topic.0));
-    let has_other_topics = partitions.any(|(_, it)| {
-        it.assigned.now().is_some() && window.contains(&it.created())
-            || it.deleted_before(window.end).is_some_and(|deleted| window.contains(&deleted))
+    let topic_change = partitions.find_map(|(_, timeline)| {
+        let creation = timeline.assigned.now().map(|_| timeline.created());
+        creation
+            .into_iter()
+            .chain(timeline.deleted_before(window.end))
+            .find(|event| window.contains(event))
     });
     // The time at which the coordinator last handled this restart.
     let mut own = None;
     let mut decisions =
         model.group(group).coordinator_events.iter().filter(|it| window.contains(&it.id));
-    let has_changed = decisions.any(|event| match model.decided(event, group) {
+    let decision = decisions.find(|event| match model.decided(event, group) {
         Some(GroupChange::MemberJoined { client, .. })
             if *client == stop.node && event.id > stop.id =>
         {
@@ -320,5 +341,5 @@ fn is_disturbed(
         Some(GroupChange::Generation { .. }) => setup.apache_kafka && event.id > *since,
         _ => false,
     });
-    is_deployed || has_other_topics || has_changed
+    deployment.or(topic_change).or(decision.map(|event| event.id))
 }

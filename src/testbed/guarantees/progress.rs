@@ -1,7 +1,7 @@
 //! Guarantees about a group's committed offsets, and about its progress to the end of the log.
 
 use retrial_history::{ClientEvent, Event, EventId, GroupChange, OUT_OF_RANGE, PositionReason};
-use retrial_model::Model;
+use retrial_model::{LostCommit, Model};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, TopicPartition};
 
@@ -87,9 +87,9 @@ fn missed_commit<'a>(
         return Ok(None);
     }
     if why == PositionReason::Committed
-        && model.may_be_committed(group, (partition, offset), position.id)
+        && let Some(commit) = model.commit_in_doubt(group, (partition, offset), position.id)
     {
-        return Err(Exclusion::at(Exemption::CommitInDoubt, position.id));
+        return Err(Exclusion::at(Exemption::CommitInDoubt, commit));
     }
     Ok(Some(CommitLost {
         group,
@@ -99,23 +99,21 @@ fn missed_commit<'a>(
     }))
 }
 
-/// Returns the accepted commits for a topic or partition that are not in effect at the end.
-pub(crate) fn lost_final_commits<'a>(
+/// Returns the accepted commits for a topic or partition that a coordinator did not load, or did not return at the end.
+pub(crate) fn lost_commits<'a>(
     model: &'a Model<'a>,
     of: &str,
     check: &mut Check<'a>,
 ) -> Vec<CommitLost<'a>> {
-    let mut lost = Vec::new();
-    for ((group, partition), (end, offset)) in &model.final_commits {
-        let last = model.accepted_commits(group, partition, *end).next_back();
-        let wrong = last
-            .filter(|(_, last)| Model::matches_partition(partition, of) && *offset != Some(*last));
-        let Some((accepted, last)) = wrong else { continue };
-        if offset.is_some_and(|it| model.may_be_committed_last(group, (partition, it), *end)) {
-            check.exclude(Exclusion::at(Exemption::CommitInDoubt, *end));
-        } else {
-            let found = (*offset, model.history.event(*end));
-            lost.push(CommitLost { group, commit: (partition, last), accepted, found });
+    let mut lost: Vec<CommitLost<'_>> = Vec::new();
+    let all = model.commits_lost_at_end().chain(model.commits_lost_at_loads());
+    for commit in all.filter(|commit| Model::matches_partition(commit.partition, of)) {
+        let LostCommit { group, partition, accepted: (accepted, last), found, in_doubt } = commit;
+        let commit = (partition, last);
+        if let Some(other) = in_doubt {
+            check.exclude(Exclusion::at(Exemption::CommitInDoubt, other));
+        } else if !lost.iter().any(|known| (known.accepted, known.commit) == (accepted, commit)) {
+            lost.push(CommitLost { group, commit, accepted, found });
         }
     }
     lost

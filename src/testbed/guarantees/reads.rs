@@ -61,8 +61,8 @@ pub(crate) fn monotonic_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check
 /// `offsets-agree`: all clients see the same record at an offset, and committed offsets are not lost.
 ///
 /// *Examines* every acknowledgement, delivery and record that was not lost in a topic or partition; a recreated topic
-/// has its own offsets. It also examines each group's final committed offset, which must be the last one that was
-/// accepted.
+/// has its own offsets. It also examines each group's committed offset after every change of its coordinator and at
+/// the end, which must be the last one that was accepted.
 ///
 /// *Excludes* `commit-in-doubt`. *Does not check* that a record is still in the log: `acked-records-survive` does.
 pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
@@ -85,7 +85,7 @@ pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> 
     }
     let mut check = Check::default();
     check.checked = firsts.len() as u64;
-    let lost = progress::lost_final_commits(model, of, &mut check);
+    let lost = progress::lost_commits(model, of, &mut check);
     check.with(reused).with(lost)
 }
 

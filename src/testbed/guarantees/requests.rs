@@ -83,9 +83,11 @@ pub(crate) fn at_most_once<'a>(
         let mut check = Check::default();
         let mut repeated = Vec::new();
         for request in model.requests.of(caller) {
-            let count = request.effects(hop).count();
-            check.checked += u64::from(count > 0);
-            repeated.extend((count > 1).then_some(RequestRepeated { request, hop }));
+            let effects = model.effects_of_request(request, hop);
+            check.checked += u64::from(!effects.is_empty());
+            let is_repeated = (1..effects.len())
+                .any(|later| effects[..later].iter().any(|first| first.coexisted(&effects[later])));
+            repeated.extend(is_repeated.then_some(RequestRepeated { request, hop }));
         }
         check
             .with(repeated)
@@ -107,20 +109,19 @@ pub(crate) fn in_key_order<'a>(
 ) -> Check<'a> {
     let samples = model.contract(caller).and_then(|contract| contract.owed_by_sample.get(caller));
     let length = samples.map(|samples| samples.len() as u64).filter(|length| *length > 1);
-    at_effects(model, caller, output, |hop| {
+    let in_order = |hop, checkpoint| {
         // The order is checked for each key, and again for each story.
         let lengths = [None].into_iter().chain(length.map(Some));
         let requests = lengths
             .flat_map(|length| model.requests.of(caller).map(move |request| (request, length)));
         let firsts = requests.filter_map(|(request, length)| {
-            let records =
-                request.effects(hop).filter_map(|it| Some((it.output.as_ref()?, it.event)));
-            let placed = records.filter_map(|(it, event)| {
+            let placed = model.effects_of_request(request, hop).into_iter().filter_map(|effect| {
+                let copy = effect.copy.filter(|_| effect.exists_before(checkpoint))?;
                 let stream = match length {
                     Some(length) => (None, Some(request.number / length)),
-                    None => (Some(model.key_of(it)?), None),
+                    None => (Some(model.key_of(copy.id)?), None),
                 };
-                Some((*model.copies_of(it).first()?, stream, event))
+                Some((copy.place(), stream, effect.event))
             });
             Some((placed.min()?, request, request.accepted?))
         });
@@ -146,5 +147,10 @@ pub(crate) fn in_key_order<'a>(
         }
         late.dedup_by_key(|overtaken| overtaken.late.1);
         check.with(late).with(split)
+    };
+    at_effects(model, caller, output, |hop| {
+        let effects =
+            model.requests.of(caller).flat_map(|request| model.effects_of_request(request, hop));
+        Check::at_checkpoints(effects, |checkpoint| in_order(hop, checkpoint))
     })
 }

@@ -5,7 +5,7 @@
 
 use std::cell::LazyCell;
 
-use retrial_history::{ClientEvent, Delivery, Event, EventId, PositionReason};
+use retrial_history::{ClientEvent, Delivery, Event, EventId, PositionReason, TransactionOutcome};
 use retrial_model::{END, Model, StoredRecord};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, TopicPartition};
@@ -60,7 +60,9 @@ pub(crate) fn no_skip<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
         }
         let runs = all_runs.entry(partition).or_insert_with(|| runs(model, group, partition));
         // Kafka has aborted it, although its producer's commit succeeded.
-        let abort = (!record.stored.is_visible()).then_some(record.acked.event);
+        let is_hidden = record.stored.outcome == Some(TransactionOutcome::Aborted)
+            && model.reads_committed(group);
+        let abort = is_hidden.then_some(record.acked.event);
         let first = runs.iter().filter_map(|run| run.skip_of(model, record)).min();
         let Some(first) = first.filter(|_| abort.is_none()) else {
             let cleaning = record.stored.compaction;
@@ -93,17 +95,26 @@ fn gap<'a>(
     read: &Delivery,
     (next, since): (Offset, EventId),
 ) -> Vec<&'a StoredRecord<'a>> {
-    let Some(received) = stored(model, poll, read) else { return Vec::new() };
     let logs = model.stored.logs(&read.partition).iter();
     let between = logs.flat_map(|log| log.between(next, read.offset));
     let readable = between.filter(|record| {
         let removals = [record.fate.removal(), record.compaction.map(|cleaning| cleaning.event)];
-        record.shares_branch(received)
+        precedes(model, record, poll, read)
             && is_in_log_of(model, record, since)
             && removals.into_iter().flatten().all(|removal| removal > poll.id)
             && (record.is_visible() || !model.reads_committed(group))
     });
     readable.collect()
+}
+
+/// True if the log from which a record was delivered had this one before it.
+fn precedes(model: &Model<'_>, record: &StoredRecord<'_>, poll: &Event, read: &Delivery) -> bool {
+    // A record without an id is taken to be from the log as it was at the poll.
+    let was_there =
+        || record.since < poll.id && record.fate.removal().is_none_or(|removal| removal > poll.id);
+    read.partition == *record.partition
+        && read.offset > record.offset
+        && stored(model, poll, read).map_or_else(was_there, |later| later.shares_branch(record))
 }
 
 /// Returns why a position was set, if the event set one in the log that has the record.
@@ -137,7 +148,7 @@ fn runs<'a>(model: &'a Model<'a>, group: &str, partition: &TopicPartition) -> Ve
 impl Run<'_> {
     /// Returns the first event that shows that the member skipped a record which the group never received.
     fn skip_of<'a>(&self, model: &'a Model<'a>, required: Required<'_>) -> Option<EventId> {
-        let record @ &StoredRecord { partition, offset, since, fate, .. } = required.stored;
+        let record @ &StoredRecord { offset, since, fate, .. } = required.stored;
         let first = self.positions.partition_point(|(_, next)| *next <= Some(offset));
         // Starting past a deleted record skips it, but nobody can skip a record that Kafka has lost.
         let loss = fate.loss().unwrap_or(END);
@@ -145,14 +156,9 @@ impl Run<'_> {
         let past = events.filter(|event| event.id < loss && since < loss);
         let removal = required.deleted().unwrap_or(loss);
         let reads_on = |poll: &Event| {
-            let later = poll
-                .kind
-                .polled()
-                .iter()
-                .filter(|read| read.partition == *partition && read.offset > offset);
-            let mut later = later.filter_map(|read| stored(model, poll, read));
+            let mut reads = poll.kind.polled().iter();
             // A fetch may pass a tombstone that compaction has removed.
-            poll.id < removal && later.any(|later| later.shares_branch(record))
+            poll.id < removal && reads.any(|read| precedes(model, record, poll, read))
         };
         let (end, next) = self.end.unwrap_or((END, None));
         let goes_back = next.is_some_and(|next| next <= offset) && end < removal;

@@ -1,12 +1,12 @@
 //! Guarantees about the order in which a group receives and completes records.
 
-use retrial_history::{EventId, ProgramEvent};
-use retrial_model::{Branch, Model, SeenRecord};
+use retrial_history::EventId;
+use retrial_model::{Branch, Effect, Model, SeenRecord};
 use retrial_plan::EffectKind;
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
-use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged, Measure, OutputsSplit, Place};
-use crate::{check::Check, delivery::output_copies, order::Order};
+use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged, OutputsSplit, Place};
+use crate::{check::Check, delivery::effects_at, order::Order};
 
 /// The first completion of a record. Completions with the same partition and `stream` must be in offset order.
 struct Done<'a> {
@@ -33,55 +33,46 @@ pub(crate) fn effects_in_key_order<'a>(
 ) -> Check<'a> {
     let has_effects =
         model.history.setup.groups.get(group).is_some_and(|it| it.effect != EffectKind::None);
-    let mut all = Vec::new();
+    let mut works = Vec::new();
     for copies in model.consumption.works(group).into_values() {
         let mut originals = copies.iter().filter_map(|it| Some((*it, it.entry.record.as_ref()?)));
         let original = originals.find(|(_, id)| model.consumption.original(group, id) == *id);
         let Some((record, id)) = original else { continue };
         let Some(key) = model.key_of(id) else { continue };
         let entries = copies.iter().map(|copy| copy.entry);
-        let measure = if has_effects { Measure::Effects } else { Measure::Processing };
-        let mut done: Vec<_> =
-            entries.clone().flat_map(|entry| measure.of(entry)).copied().collect();
-        // Output records that Kafka has lost had their order all the same. Those that it lost last replaced any earlier ones.
-        if done.is_empty() {
-            let lost: Vec<_> =
-                entries.flat_map(|entry| output_copies(model, group, entry)).collect();
-            let last = lost.iter().filter_map(|(copy, _)| copy.fate.loss()).max();
-            done.extend(
-                lost.iter().filter(|(copy, _)| copy.fate.loss() == last).map(|(_, event)| event),
-            );
-        }
-        let mut events: Vec<(usize, EventId)> = done
-            .iter()
-            .filter(|event| {
-                !has_effects
-                    || !(model.is_alternative(group, **event) || model.is_substitute(**event))
-            })
-            .map(|event| (model.kind_of_effect(*event), *event))
-            .collect();
-        events.retain(|(kind, _)| model.is_at(group, *kind, output));
-        let place = |event| match model.history.event(event).kind.program() {
-            Some(ProgramEvent::Observed { output: Some(record), .. }) => {
-                model.copies_of(record).first().copied()
+        let mut effects: Vec<_> = match has_effects {
+            true => entries.flat_map(|entry| effects_at(model, group, entry, output)).collect(),
+            false => {
+                entries.flat_map(|entry| &entry.processed).copied().map(Effect::lasting).collect()
             }
-            _ => None,
         };
-        // The output that was sent first may be delayed, and be appended after its repetition.
-        events.sort_unstable_by_key(|&(kind, event)| (kind, place(event).map(|it| it.1), event));
-        events.dedup_by_key(|(kind, _)| *kind);
-        all.extend(events.into_iter().map(|(kind, event)| Done {
-            record,
-            event,
-            stream: (Some(key), kind),
-            output: place(event),
-        }));
+        effects.retain(|Effect { event, .. }| {
+            !has_effects || !(model.is_alternative(group, *event) || model.is_substitute(*event))
+        });
+        works.push((record, key, effects));
     }
-    let streams: HashSet<_> = all.iter().map(|done| done.stream).collect();
-    if streams.len() == all.len() {
-        return Check::default();
-    }
-    in_order(model, all)
+    let is_program = model.runs_programs(group);
+    Check::at_checkpoints(works.iter().flat_map(|(.., effects)| effects).copied(), |checkpoint| {
+        let mut all = Vec::new();
+        for &(record, key, ref effects) in &works {
+            let existing = effects.iter().filter(|effect| effect.exists_before(checkpoint));
+            let done = existing.map(|&Effect { event, copy, .. }| Done {
+                record,
+                event,
+                stream: (Some(key), model.kind_of_effect(event)),
+                output: copy.filter(|_| is_program).map(|copy| copy.place()),
+            });
+            // The output that was sent first may be delayed, and be appended after its repetition.
+            let mut firsts: Vec<_> = done.collect();
+            firsts.sort_by_key(|done| {
+                (done.stream, done.output.map(|(_, offset)| offset), done.event)
+            });
+            firsts.dedup_by_key(|done| done.stream);
+            all.extend(firsts);
+        }
+        let streams: HashSet<_> = all.iter().map(|done| done.stream).collect();
+        if streams.len() == all.len() { Check::default() } else { in_order(model, all) }
+    })
 }
 
 /// `processed-in-order`: the records of each partition are finished in offset order.

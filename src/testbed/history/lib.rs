@@ -52,7 +52,7 @@ pub use retrial_events::{
     ReplicaChange, Settlement, SharedRecords, TransactionChange, TransactionPart,
 };
 pub use retrial_types::TransactionResult;
-pub use setup::{EffectSetup, GroupSetup, ProducerSetup, Setup, TopicSetup};
+pub use setup::{EffectSetup, GroupSetup, ProducerSetup, Retention, Setup, TopicSetup};
 pub use system::SystemLog;
 pub use transactions::{TransactionOutcome, TransactionOutcomes, with_outcomes};
 pub use trial::{Loss, MachineEvent, Phase, TrialEvent, cut_off_reason};

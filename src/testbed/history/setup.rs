@@ -4,8 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use indexmap::IndexMap;
 use retrial_events::GroupChange;
-use retrial_plan::EffectKind;
-use retrial_types::Offset;
+use retrial_plan::{Action, EffectKind};
 
 use crate::event::EventKind;
 
@@ -39,8 +38,8 @@ pub struct Setup {
     pub contracts: IndexMap<Arc<str>, Arc<crate::ContractSetup>>,
     /// The inputs that are declared in printed lines, each with the machines that print them.
     pub printed_inputs: IndexMap<Arc<str>, Vec<Arc<str>>>,
-    /// The plan indices of the steps that only send regular input or print a note, and so are no faults.
-    pub routine_steps: Vec<usize>,
+    /// The action of each step of the plan. A `Step` event has the index of one that fired.
+    pub actions: Vec<Action>,
     /// The machines that run real servers.
     pub servers: Vec<Arc<str>>,
     /// The names of the historical bugs that are enabled.
@@ -49,6 +48,8 @@ pub struct Setup {
     pub voters: Vec<Arc<str>>,
     /// `min.insync.replicas` of topics that the plan does not name.
     pub min_insync_replicas: u32,
+    /// The retention of those topics.
+    pub retention: Retention,
 }
 
 impl Setup {
@@ -132,16 +133,39 @@ pub struct TopicSetup {
     pub compacted: bool,
     /// True if `flush.messages` is 1 throughout the trial.
     pub syncs_each_append: bool,
-    /// How long compaction keeps a tombstone; `None` if a step may change that.
-    pub tombstone_retention: Option<Duration>,
-    /// How long a record must be retained; `None` if it may be deleted earlier or is never deleted.
-    pub retention: Option<Duration>,
-    /// The plan indices of the steps after which `retention` no longer holds: they alter or delete the topic, or its records.
-    pub changed_by: Vec<usize>,
-    /// The highest offset up to which an operator deletes records; `None` if records may also be deleted in other ways.
-    pub deleted_before: Option<Offset>,
+    /// Its retention when it is created.
+    pub retention: Retention,
     /// True if a producer chooses the timestamps of its records, so that they may be old when they are appended.
     pub has_chosen_timestamps: bool,
+}
+
+/// For how long a topic keeps its records at least.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Retention {
+    /// `retention.ms`. It is zero if the time since a record's send does not decide on its deletion.
+    pub records: Duration,
+    /// `delete.retention.ms`, which applies to transaction markers too.
+    pub tombstones: Duration,
+}
+
+impl Retention {
+    /// Applies a topic's own settings. `setting` returns the value for a name.
+    pub fn with<'s>(self, setting: impl Fn(&str) -> Option<&'s str>) -> Self {
+        let number = |name| setting(name).and_then(|value| value.trim().parse::<i64>().ok());
+        let duration = |ms| u64::try_from(ms).map_or(Duration::MAX, Duration::from_millis);
+        let records = match number("retention.bytes") {
+            Some(0..) => Duration::ZERO,
+            _ => number("retention.ms").map_or(self.records, duration),
+        };
+        let tombstones = number("delete.retention.ms").map_or(self.tombstones, duration);
+        Retention { records, tombstones }
+    }
+
+    /// Returns what both guarantee.
+    pub fn min(self, other: Self) -> Self {
+        let records = self.records.min(other.records);
+        Retention { records, tombstones: self.tombstones.min(other.tombstones) }
+    }
 }
 
 /// A producer, with the settings that determine its guarantees.
@@ -175,10 +199,8 @@ pub struct GroupSetup {
     pub reader: bool,
     /// True if its consumers get only committed records: `isolation.level=read_committed`.
     pub read_committed: bool,
-    /// The plan indices of the steps in which an operator deletes or resets the group's offsets without a commit.
-    pub deleted_by: Vec<usize>,
-    /// The plan indices of the steps that restart a member with different settings.
-    pub reconfigured_by: Vec<usize>,
+    /// The shortest `max.poll.interval.ms` of its simulated members, for which a rebalance waits at least.
+    pub rebalance_timeout: Duration,
     /// The `group.instance.id` of each member that has one.
     pub instance_ids: IndexMap<Arc<str>, Arc<str>>,
     /// True if its members resolve a pattern subscription only when they start.

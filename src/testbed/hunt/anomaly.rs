@@ -226,7 +226,7 @@ fn add_violations(
     verdict: &Verdict,
     finds: &mut Vec<Find>,
 ) {
-    let Verdict::Violated { violations } = verdict else { return };
+    let Verdict::Violated { violations, .. } = verdict else { return };
     for violation in violations {
         let anomaly = Anomaly::Violated(guarantee, violation.cause);
         if finds.iter().all(|known| known.anomaly != anomaly) {

@@ -113,7 +113,10 @@ impl<'a> Invariants<'a> {
     ) -> bool {
         let of = Reference::parse(of).as_kind(Subject::Group).unwrap_or(of);
         let group = model.history.setup.groups.contains_key(of).then_some(of);
-        if Losses::of(model, &self.replicas).covering(group, violation).any(|it| it == exemption) {
+        if Losses::of(model, &self.replicas)
+            .covering(group, violation, retrial_model::END)
+            .any(|it| it == exemption)
+        {
             return true;
         }
         if exemption == Exemption::UpgradeDuringRebalance {

@@ -22,6 +22,12 @@ const INITIALISED: &str = "is-a-share-group; b3 asks-for-state; b3 asks-for-stat
 const LOADED: &str = "c makes T b1,b2,b3; shop initialises till; shop opens; shop acks 0; b1 writes T 0 0; b2 copies T 0 0; \
     c elects T b2; b2 leads T 1@1; b2 writes T 1 1; b3 copies T 0 0; b3 copies T 1 1; c elects T b3; b3 leads T 2@2; shop ends commit";
 
+/// A plan whose only step deletes the group.
+const DELETION: &str = r#"plans={"do":"delete-group","group":"billing"}"#;
+/// A record that is deleted a minute early, by a broker whose clock is a minute ahead.
+const SKEWED: &str = r#"plans={"do":"skew","node":"b1","by":"60s"}; keeps-a-minute; c makes b1; shop acks 0;
+    step 0 b1 suffers moved-clock; b1 expires 1"#;
+
 /// Each case is an exemption, a history that uses it, and a replacement after which an invariant is violated.
 const CASES: &str = "
 unclean-election: REPLICAS; b2 recovers 1; c elects b2 unclean; b2 leads 1@1 | b2 unclean => b2
@@ -47,8 +53,10 @@ metadata-lost: b1 leads M 1@0; b1 writes M 0 1; b2 copies M 0 1; b1 syncs M 1; b
 marker-missed: compacts-orders; c makes b1,b2; shop initialises till; shop opens; b1 takes 7@0 7@1:commit;
     b2 copies 0 0; b1 shows 1; shop acks 0; shop ends commit; b1 compacts 2; log 0 end=2; b1 holds orders-0 0 7@0
     | b2 copies 0 0 => b2 copies 0..1 0
-clock-skew: keeps-a-minute; c makes b1; shop acks 0; b1 suffers moved-clock; b1 expires 1
-    | b1 suffers moved-clock; b1 expires 1 => b1 expires 1; b1 suffers moved-clock
+clock-skew: SKEWED | step 0 b1 suffers moved-clock; b1 expires 1 => b1 expires 1; step 0 b1 suffers moved-clock
+clock-skew: SKEWED | 60s => 30s
+clock-skew: SKEWED | 0 b1 suffers => 0 billing/1 suffers
+offsets-removed: DELETION; step 0; b1 accepts billing/1 orders-0@1; b2 loads 1 billing/1 | step 0 => step 0; wait 60000
 producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 60000; b1 takes 7@2/1; log 0 2
     | wait 60000 => wait 1000
 late-transaction-request: shop ends; till initialises till; till opens; b1 takes 7@0/1; till acks 0;
@@ -63,7 +71,7 @@ deposed-leader: is-a-share-group; b1 serves 0 committed; b2 serves 0 committed; 
     billing/1 is-notified 0 accepted; b1 locks 0 billing/2 1 | b1 locks => b1 serves 0 committed; b1 locks
 offsets-removed: b1 accepts billing/1 orders-0@1; b1 forgets orders-0; b2 loads 1 billing/1
     | forgets orders-0 => forgets orders-1
-late-share-state-deletion: is-a-share-group; is-deleted-by-step-0; MEMBER; step 0; b1 admits billing/1-7 billing/1; STALL
+late-share-state-deletion: is-a-share-group; DELETION; MEMBER; step 0; b1 admits billing/1-7 billing/1; STALL
     | step 0 => step 0; wait 60000
 late-share-state-initialisation: INITIALISED | accepted; b2 resets-state => accepted; b3 suffers delay
 late-share-state-initialisation: INITIALISED | accepted; b2 resets-state => accepted; b2 resets-state orders-1@0
@@ -149,6 +157,8 @@ fn an_exemption_applies_within_its_scope_and_not_outside() {
         .replace("\n    ", " ")
         .replace("INITIALISED", INITIALISED)
         .replace("LOADED", LOADED)
+        .replace("DELETION", DELETION)
+        .replace("SKEWED", SKEWED)
         .lines()
     {
         let (name, rest) = case.split_once(": ").unwrap();

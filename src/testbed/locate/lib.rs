@@ -83,7 +83,7 @@ fn violation_of(
     is_wanted: impl Fn(&Violation) -> bool,
 ) -> Option<(&str, &Violation)> {
     let violations = trial.expectation_results.iter().filter_map(|result| {
-        let Verdict::Violated { violations } = result.verdict.as_ref()? else { return None };
+        let Verdict::Violated { violations, .. } = result.verdict.as_ref()? else { return None };
         let Expectation::Guarantee { of, .. } = &trial.plan.expectations[result.expectation] else {
             return None;
         };

@@ -54,7 +54,6 @@ impl<'a> Model<'a> {
             acked: Vec::new(),
             unconfirmed: Vec::new(),
             targets: Default::default(),
-            copies: HashMap::default(),
             log_histories: SortedMap::new(),
             stored: Default::default(),
             equals: HashMap::default(),
@@ -369,25 +368,12 @@ impl<'a> Model<'a> {
 
     /// Adds each output as an effect, once for each committed copy that Kafka has not lost.
     fn count_outputs(&mut self, outputs: &[Output<'a>]) {
-        let has_contract = !self.history.setup.contracts.is_empty();
-        if outputs.is_empty() && self.requests.callers.is_empty() && !has_contract {
-            return;
-        }
-        let mut copies: HashMap<&RecordId, Vec<_>> = HashMap::default();
-        for record in self.stored.all().filter(|record| record.is_visible() && !record.is_lost()) {
-            copies.entry(record.id).or_default().push(record.place());
-        }
-        let count = |record: &RecordId| copies.get(record).map_or(0, Vec::len);
         for output in outputs {
-            // What looked like a dead letter is a retry if the group has read it since.
-            let is_retry = self.consumption.original(output.group, output.record) != output.record
-                && self.is_alternative(output.group, output.event);
-            self.timelines
-                .consumption
-                .add_output(output, if is_retry { 0 } else { count(output.record) });
+            let is_retry = self.is_retry(output.group, output.record, output.event);
+            let copies = if is_retry { 0 } else { self.stored.surviving_copies(output.record) };
+            self.timelines.consumption.add_output(output, copies);
         }
-        self.timelines.requests.count_outputs(count);
-        self.copies = copies;
+        self.timelines.requests.count_outputs(|record| self.stored.surviving_copies(record));
     }
 
     fn find_unconfirmed(&mut self) {

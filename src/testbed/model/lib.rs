@@ -43,7 +43,7 @@ pub use groups::{Commit, CommitCall, Join, OffsetWrite, first_after};
 pub use index::Events;
 pub use model::{A_MINUTE, Model};
 pub use ownership::Ownership;
-pub use queries::{HiddenWork, MissingFinalState};
+pub use queries::{Effect, HiddenWork, LostCommit, MissingFinalState};
 pub use records::{Acked, FinalLog, Likeness};
 pub use shares::{RecordLock, ShareGroup};
 pub use stored::{Branch, Compaction, Fate, StoredLog, StoredRecord, StoredRecords};

@@ -102,8 +102,6 @@ pub struct Model<'a> {
     pub(crate) log_histories: SortedMap<&'a TopicPartition, (&'a [AppendedRecord], &'a [Cleaning])>,
     /// Every record that a log has had, with its fate.
     pub stored: StoredRecords<'a>,
-    /// The committed copies of each record that Kafka has not lost, if the trial has outputs.
-    pub(crate) copies: HashMap<&'a RecordId, Vec<(&'a TopicPartition, Offset)>>,
     /// How transactions ended in the final logs.
     pub transaction_outcomes: TransactionOutcomes<'a>,
     /// The final last stable offset of each log with transactions, and the event that reports it.

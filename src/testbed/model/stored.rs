@@ -120,6 +120,15 @@ impl<'a> StoredRecord<'a> {
     pub fn shares_branch(&self, other: &StoredRecord<'_>) -> bool {
         self.branches().any(|branch| other.branches().any(|theirs| theirs == branch))
     }
+
+    /// True if neither record was appended in place of the other, after a truncation or in a recreated topic.
+    pub fn coexisted(&self, other: &StoredRecord<'_>) -> bool {
+        if self.partition == other.partition {
+            return self.shares_branch(other);
+        }
+        let mut losses = [self.fate, other.fate].into_iter().filter_map(Fate::loss);
+        self.generation == other.generation && losses.all(|loss| loss > self.since.max(other.since))
+    }
 }
 
 /// The records of one lifetime of a partition.
@@ -189,6 +198,11 @@ impl<'a> StoredRecords<'a> {
     /// Returns the record of an acknowledgement; `None` if that has no offset.
     pub fn of(&self, acked: &Acked<'_>) -> Option<&StoredRecord<'a>> {
         self.seen((acked.partition, acked.offset), acked.record, acked.event)
+    }
+
+    /// Returns the number of committed copies of one attempt at a record that Kafka has not lost.
+    pub fn surviving_copies(&self, id: &RecordId) -> usize {
+        self.copies(id).filter(|copy| copy.is_visible() && !copy.is_lost()).count()
     }
 
     /// Returns all copies of one attempt at a record, including lost ones.

@@ -1,8 +1,7 @@
 //! Exemptions: the cases that a guarantee or invariant excludes because Kafka makes no promise about them.
 //!
 //! Each exemption applies only to its stated scope, never to a whole trial. It needs an event that affected what it
-//! excludes: a setting alone must not be enough. `docs/limitations.md` lists those that fall short of this. A verdict
-//! counts the exemptions that it used.
+//! excludes: a setting alone must not be enough. A verdict counts the exemptions that it used.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -82,7 +81,7 @@ exemptions! {
     CommitInDoubt { scope: "one offset", source: "CoordinatorRuntime appends a commit before it responds" }
     /// An empty group accepts commits from any client, because admin tools and assign() depend on that.
     EmptyGroup { scope: "one commit", source: "ClassicGroup.validateOffsetCommit" }
-    /// A static member remains in a generation that it did not rejoin, so it revokes its partitions late.
+    /// A rebalance timed out. A static member remains in a generation that it did not rejoin, so it revokes its partitions late.
     StaticMemberAbsent { scope: "one revocation", source: "KIP-345" }
     /// Something else changed the group while a static member was restarting: another member, a topic, a deployment or
     /// a coordinator move.
@@ -140,8 +139,8 @@ exemptions! {
         scope: "one partition: the visibility of records, from that transaction on",
         source: "delete.retention.ms; LogCleaner"
     }
-    /// A clock was skewed, and retention and expiry depend on timestamps.
-    ClockSkew { scope: "deletions and expiries after the fault", source: "retention.ms; KIP-33" }
+    /// The clock of a replica or a producer was skewed, and retention depends on timestamps.
+    ClockSkew { scope: "one partition: deletions that were early by no more than the skew", source: "retention.ms; KIP-33" }
     /// The leader may have expired the producer's state, and with it the epoch that fences older requests. Expiry
     /// goes by the timestamps of records, so it can happen at any time in a topic whose producer sets `timestamp`.
     ProducerStateExpired { scope: "one batch", source: "producer.id.expiration.ms; KIP-360" }

@@ -133,7 +133,7 @@ fn kind_of(verdict: &Verdict) -> String {
     match verdict {
         Verdict::Holds { .. } => "holds".to_owned(),
         Verdict::Unknown { .. } => "unknown".to_owned(),
-        Verdict::Violated { violations } => {
+        Verdict::Violated { violations, .. } => {
             let causes: SortedSet<_> = violations.iter().map(|it| it.cause).collect();
             format!("violated: {causes:?}")
         }

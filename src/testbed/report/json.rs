@@ -154,6 +154,8 @@ struct ResultLine<'a> {
     under: Option<Vec<String>>,
     /// For a verdict that holds: what was checked, and under which faults.
     basis: Option<BasisLine>,
+    /// The number of items that each exemption excluded from a verdict that holds or is violated.
+    excluded: BTreeMap<String, u64>,
     /// For an unknown verdict: why, and the remedy if there is one.
     reason: Option<&'a str>,
     violations: Vec<ViolationLine<'a>>,
@@ -170,8 +172,6 @@ struct BasisLine {
     faults: BTreeMap<String, u64>,
     /// The number of faults that found no work to harm, and so tested nothing.
     faults_missed: u64,
-    /// The number of items that each exemption excluded.
-    excluded: BTreeMap<String, u64>,
     /// Each excluded item. The guarantees about the cluster's internal state only count them.
     exclusions: Vec<ExclusionLine>,
     /// A limitation of what could be observed.
@@ -348,6 +348,8 @@ fn expectation<'a>(trial: &'a Trial, judgement: &'a ExpectationResult) -> What<'
 }
 
 fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
+    let named =
+        |(exemption, count): (&retrial_plan::Exemption, &u64)| (exemption.to_string(), *count);
     match verdict {
         Verdict::Holds { examined, unit, under, excluded, exclusions, caveat } => {
             let faults = under.survived.iter();
@@ -362,7 +364,6 @@ fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
                 unit,
                 faults: faults.collect(),
                 faults_missed: under.missed,
-                excluded: excluded.iter().map(|(name, count)| (name.to_string(), *count)).collect(),
                 exclusions: exclusions.collect(),
                 caveat: *caveat,
             };
@@ -370,10 +371,12 @@ fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
                 verdict: Some("holds"),
                 under: Some(basis.faults.keys().cloned().collect()),
                 basis: Some(basis),
+                excluded: excluded.iter().map(named).collect(),
                 ..ResultLine::default()
             }
         }
-        Verdict::Violated { violations } => ResultLine {
+        Verdict::Violated { violations, excluded } => ResultLine {
+            excluded: excluded.iter().map(named).collect(),
             verdict: Some("violated"),
             violations: violations.iter().map(|it| violation_line(trial, it)).collect(),
             ..ResultLine::default()

@@ -69,7 +69,7 @@ impl Reasons {
     fn add_judgement(&mut self, trial: &Trial, judgement: &ExpectationResult) {
         let (what, of) = text::subject(&trial.plan.expectations[judgement.expectation]);
         let outcome = verdicts::outcome(trial, judgement);
-        if let Some(Verdict::Violated { violations }) = &judgement.verdict {
+        if let Some(Verdict::Violated { violations, .. }) = &judgement.verdict {
             self.add_violations(&format!("{what} {of}"), violations, trial, &outcome);
         } else if trial.end == TrialEnd::Finished {
             // If the trial ended early, that is the reason, and it has been recorded.
@@ -98,7 +98,7 @@ impl Reasons {
                     seen.hit.extend((!under.survived.is_empty()).then_some(trial.seed));
                 }
                 Verdict::Violated { .. } if unmet(trial).any(|it| Some(it) == judgement) => {}
-                Verdict::Violated { violations } => {
+                Verdict::Violated { violations, .. } => {
                     self.add_violations(&format!("{what}{mark}"), violations, trial, &entry.actual);
                 }
             }

@@ -151,7 +151,7 @@ fn repeats(effect: &GuaranteeResult, processing: Guarantee, all: &[GuaranteeResu
 
 pub(super) fn violations(verdict: &Verdict) -> &[Violation] {
     match verdict {
-        Verdict::Violated { violations } => violations,
+        Verdict::Violated { violations, .. } => violations,
         _ => &[],
     }
 }

@@ -125,7 +125,7 @@ impl<'a> List<'a> {
             text.push_str(" [expected]");
         }
         self.headline(&symbol(judgement, expectation), &text::subject(expectation), &text);
-        if let Some(Verdict::Violated { violations }) = &judgement.verdict {
+        if let Some(Verdict::Violated { violations, .. }) = &judgement.verdict {
             for (cause, same) in by_cause(violations) {
                 let is_shown = self.explained.iter().any(|it| match judgement.met {
                     true => it.why == same[0].why,

@@ -32,11 +32,11 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// the members `billing/1` and `billing/2` and appends its effects. Lines of a single word change this setup:
 ///
 /// - producers: `acks-1`, `acks-0` (of billing/1), `lacks-idempotence`, `has-keys` (even and odd), `shop-is-a-program`;
-/// - topics: `compacts-orders`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator),
-///   `syncs-each-append`;
+/// - topics: `compacts-orders`, `keeps-a-minute` (`retention.ms`), `syncs-each-append`;
 /// - effects: `upserts`, `produces` (to `refunds`), `is-a-program`, `has-effects`, `hides-its-work`;
 /// - the group: `reads-committed`, `is-static`, `shares-an-instance-id`, `matches-once`, `is-eager`, `has-sessions` (of
-///   45 s), `is-a-reader`, `is-a-share-group` (with a delivery limit of 2), `is-deleted-by-step-0`;
+///   45 s), `is-a-reader`, `is-a-share-group` (with a delivery limit of 2);
+/// - the plan's steps, in order: `plans={"do":"delete-group","group":"billing"}`;
 /// - the cluster: `on-apache-kafka`, `with-truncation` (or another historical bug).
 ///
 /// On the compacted topic a record's number is its key. The records of `eraser` are tombstones, which are kept for a
@@ -114,10 +114,10 @@ fn setup(text: &str) -> Setup {
         min_insync_replicas: 2,
         compacted: has_flag(text, "compacts-orders"),
         syncs_each_append: has_flag(text, "syncs-each-append"),
-        tombstone_retention: Some(Duration::from_secs(60)),
-        retention: has_flag(text, "keeps-a-minute").then_some(Duration::from_secs(60)),
-        changed_by: Vec::new(),
-        deleted_before: has_flag(text, "deletes-before-1").then_some(Offset(1)),
+        retention: retrial_history::Retention {
+            records: Duration::from_secs(if has_flag(text, "keeps-a-minute") { 60 } else { 0 }),
+            tombstones: Duration::from_secs(60),
+        },
         has_chosen_timestamps: false,
     };
     let refunds = TopicSetup { partitions: 1, ..orders.clone() };
@@ -139,8 +139,7 @@ fn setup(text: &str) -> Setup {
         program: has_flag(text, "is-a-program") || has_flag(text, "hides-its-work"),
         shows_work: !has_flag(text, "hides-its-work"),
         reader: has_flag(text, "is-a-reader"),
-        deleted_by: has_flag(text, "is-deleted-by-step-0").then_some(0).into_iter().collect(),
-        reconfigured_by: Vec::new(),
+        rebalance_timeout: Duration::from_secs(300),
         read_committed: has_flag(text, "reads-committed"),
         matches_once: has_flag(text, "matches-once"),
         is_eager: has_flag(text, "is-eager"),
@@ -158,6 +157,11 @@ fn setup(text: &str) -> Setup {
         follows: has_flag(text, "till-follows-shop")
             .then(|| ("till".into(), "shop".into()))
             .into_iter()
+            .collect(),
+        actions: text
+            .lines()
+            .filter_map(|line| line.trim().strip_prefix("plans="))
+            .map(|action| serde_json::from_str(action).unwrap())
             .collect(),
         voters: vec!["b1".into(), "b2".into(), "b3".into()],
         min_insync_replicas: 1,

@@ -295,6 +295,10 @@ impl Wire {
                 Some(RequestContext::Metadata)
             }
             ApiKey::CreateTopics => Some(RequestContext::CreateTopics(read(body, version)?)),
+            ApiKey::DeleteRecords => {
+                self.written.record_purge(&read(body, version)?);
+                None
+            }
             ApiKey::Produce => self.on_produce_request(origin, &read(body, version)?),
             ApiKey::Fetch => {
                 Some(RequestContext::Fetch(self.on_fetch_request(origin, &read(body, version)?)))

@@ -4,7 +4,9 @@
 use retrial_env::Lock;
 use std::{sync::Arc, time::Duration};
 
-use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse};
+use kafka_protocol::messages::{
+    CreateTopicsRequest, CreateTopicsResponse, DeleteRecordsRequest, MetadataResponse,
+};
 use retrial_history::{GroupSetup, ProducerSetup, RecordId, Setup, TopicSetup};
 use retrial_plan::EffectKind;
 use retrial_protocol::ResponseError;
@@ -33,6 +35,8 @@ struct Known {
     /// The last record of each machine, topic and content, with its sender.
     last_equal: HashMap<MachineContent, (RecordId, Sender)>,
     producers: SortedMap<Arc<str>, ProducerSetup>,
+    /// The topics whose records a program has asked to delete, as Kafka Streams does.
+    purged: SortedSet<Arc<str>>,
     /// The consumers that read only committed records.
     read_committed: SortedSet<Arc<str>>,
     /// The longest session timeout that a member requested.
@@ -65,8 +69,17 @@ struct ExtraGroup {
 #[derive(Debug)]
 struct CreatedTopic {
     partitions: u32,
-    min_insync_replicas: Option<u32>,
-    compacted: bool,
+    settings: SortedMap<String, String>,
+}
+
+impl CreatedTopic {
+    fn setting(&self, name: &str) -> Option<&str> {
+        self.settings.get(name).map(String::as_str)
+    }
+
+    fn is_compacted(&self) -> bool {
+        self.setting("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+    }
 }
 
 impl ExtraGroup {
@@ -81,8 +94,7 @@ impl ExtraGroup {
             shows_work: false,
             reader: false,
             read_committed: false,
-            deleted_by: Vec::new(),
-            reconfigured_by: Vec::new(),
+            rebalance_timeout: Duration::ZERO,
             instance_ids: std::iter::empty().collect(),
             matches_once: false,
             is_eager: false,
@@ -235,24 +247,22 @@ impl Written {
             let Some(topic) = request.topics.iter().find(|it| it.name == result.name) else {
                 continue;
             };
-            let settings =
-                topic.configs.iter().filter_map(|it| Some((&*it.name, it.value.as_deref()?)));
-            let settings: SortedMap<&str, &str> = settings.collect();
+            let settings = topic.configs.iter().filter_map(|setting| {
+                Some((setting.name.to_string(), setting.value.as_ref()?.to_string()))
+            });
             let partitions = topic.num_partitions.max(result.num_partitions).max(1).unsigned_abs();
-            let created = CreatedTopic {
-                partitions,
-                min_insync_replicas: settings
-                    .get("min.insync.replicas")
-                    .and_then(|it| it.parse().ok()),
-                compacted: settings.get("cleanup.policy").is_some_and(|it| it.contains("compact")),
-            };
+            let created = CreatedTopic { partitions, settings: settings.collect() };
             self.0.lock().topics.insert(topic.name.as_str().into(), created);
         }
     }
 
+    pub(crate) fn record_purge(&self, request: &DeleteRecordsRequest) {
+        self.0.lock().purged.extend(request.topics.iter().map(|topic| topic.name.as_str().into()));
+    }
+
     /// True if a program has created this topic as a compacted one.
     pub fn is_compacted(&self, topic: &str) -> bool {
-        self.0.lock().topics.get(topic).is_some_and(|it| it.compacted)
+        self.0.lock().topics.get(topic).is_some_and(CreatedTopic::is_compacted)
     }
 
     /// Adds the settings inferred from requests to those of the plan.
@@ -262,17 +272,24 @@ impl Written {
             setup.producers.insert(Arc::clone(machine), producer.clone());
         }
         for (name, topic) in &known.topics {
+            let min_insync_replicas =
+                topic.setting("min.insync.replicas").and_then(|count| count.parse().ok());
+            let mut retention = setup.retention.with(|name| topic.setting(name));
+            // Retention goes by timestamps, which the program chooses.
+            retention.records = Duration::ZERO;
             setup.topics.entry(Arc::clone(name)).or_insert(TopicSetup {
                 partitions: topic.partitions,
-                min_insync_replicas: topic.min_insync_replicas.unwrap_or(setup.min_insync_replicas),
-                compacted: topic.compacted,
+                min_insync_replicas: min_insync_replicas.unwrap_or(setup.min_insync_replicas),
+                compacted: topic.is_compacted(),
                 syncs_each_append: false,
-                tombstone_retention: None,
-                retention: None,
-                changed_by: Vec::new(),
-                deleted_before: None,
+                retention,
                 has_chosen_timestamps: false,
             });
+        }
+        for name in &known.purged {
+            let topic = setup.topics.get_mut(name);
+            topic.map_or(&mut setup.retention, |topic| &mut topic.retention).records =
+                Duration::ZERO;
         }
         for (name, further) in &known.extra_groups {
             let group = setup.groups.entry(Arc::clone(name)).or_insert_with(|| further.setup());

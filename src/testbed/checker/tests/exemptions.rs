@@ -30,6 +30,11 @@ const CASES: &str = "
     ! holds: 1 record checked without faults; 1 excluded (superseded-by-compaction); 1 excluded (tombstone-expired)
     * log 1 => log orders-0@ end=3
     = violated orders acked-records-survive
+    A shorter retention counts from the step that requests it.
+    * wait 60000 => plans={\"do\":\"alter-config\",\"topic\":\"orders\",\"config\":{\"delete.retention.ms\":\"0\"}}; step 0
+    = holds orders acked-records-survive
+    * wait 60000 => plans={\"do\":\"alter-config\",\"topic\":\"orders\",\"config\":{\"delete.retention.ms\":\"0\"}}
+    = violated orders acked-records-survive
 
     # retention
     c makes b1
@@ -155,12 +160,15 @@ const CASES: &str = "
     # a static member misses a generation
     is-static
     billing/1 joins 1 orders-0
+    wait 300000
     b1 generation 2 billing/1= billing/2=orders-0
     billing/1 gives-up orders-0
     billing/1 joins 2
     = holds billing one-owner
     ! holds: 2 assignments checked without faults; 1 excluded (static-member-absent)
     * is-static =>
+    = violated billing one-owner
+    * wait 300000 => wait 1000
     = violated billing one-owner
 
     # a static member restarts while its group still reconciles after its own return

@@ -141,8 +141,10 @@ fn unexplained_anomalies_are_attributed_to_their_component() {
         = wrong-send-result shop acked-records-survive 0@1
 
         # an operator deletes the first record
-        deletes-before-1
+        keeps-a-minute
+        plans={\"do\":\"delete-records\",\"partition\":\"orders-0\",\"before\":1}
         shop acks 0..2
+        step 0
         b1 expires 1
         log 1..2 start=1
         = holds shop acked-records-survive

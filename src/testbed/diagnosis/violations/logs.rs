@@ -57,9 +57,7 @@ pub(super) fn lost(case: &Case<'_>, all: &[LostWrite<'_>]) -> Vec<Violation> {
 }
 
 pub(super) fn deleted_early(case: &Case<'_>, all: &[DeletedEarly<'_>]) -> Vec<Violation> {
-    deleted_too_early(case, |acked| {
-        all.binary_search_by_key(&acked.event, |it| it.acked.event).is_ok()
-    })
+    deleted_too_early(case, all.iter().map(|early| (early.acked, early.deletion)))
 }
 
 pub(super) fn duplicates(case: &Case<'_>, all: &[DuplicateAppend<'_>]) -> Vec<Violation> {

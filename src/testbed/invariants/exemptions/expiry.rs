@@ -1,13 +1,8 @@
 //! Determines whether a broker may legitimately have expired records or producer state.
 
-use retrial_history::{EventId, FaultKind};
+use retrial_history::EventId;
 use retrial_model::Model;
 use retrial_types::TopicPartition;
-
-/// True if a clock was skewed before the event.
-pub(crate) fn is_clock_skewed(model: &Model<'_>, event: EventId) -> bool {
-    model.injected.iter().any(|(fault, kind)| *fault < event && *kind == FaultKind::MovedClock)
-}
 
 /// True if the partition's leader may have expired the state of a producer that has been idle there for `idle`
 /// nanoseconds at the event.
@@ -22,8 +17,8 @@ pub fn may_forget_producer(
     was_cleaned(model, partition, at)
         || topic.is_some_and(|it| it.has_chosen_timestamps)
         || model.partitions.is_recreated(partition, model.partitions.at(partition, at))
-        || u128::from(idle) >= model.history.setup.producer_id_expiration.as_nanos() / 2
-        || is_clock_skewed(model, at)
+        || u128::from(idle) + model.clock_skew(partition, at).as_nanos()
+            >= model.history.setup.producer_id_expiration.as_nanos() / 2
 }
 
 /// True if a replica of the partition was compacted before the event.

@@ -84,14 +84,15 @@ impl<'a> Losses<'a> {
         Losses(all)
     }
 
-    /// Returns the exemptions of the losses that the violation may follow from.
+    /// Returns the exemptions of the losses that the violation may follow from. It had happened by the event `until`.
     pub(crate) fn covering(
         &self,
         group: Option<&str>,
         violation: &Violation,
+        until: EventId,
     ) -> impl Iterator<Item = Exemption> {
         let is_of_group = group.is_some();
-        self.0.iter().filter_map(move |loss| {
+        self.0.iter().filter(move |loss| loss.since <= until).filter_map(move |loss| {
             let is_later = violation.why.last().is_none_or(|last| last.event >= loss.since);
             let of_coordinator = match loss.exemption {
                 Exemption::RegistrationInterrupted => loss.exemption,

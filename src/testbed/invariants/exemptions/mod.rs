@@ -16,5 +16,4 @@ pub(crate) use losses::Losses;
 pub use stalls::stale_commit;
 pub(crate) use stalls::{of_lag, of_ownership, of_producer, of_settling};
 
-pub(crate) use expiry::is_clock_skewed;
 pub use expiry::may_forget_producer;

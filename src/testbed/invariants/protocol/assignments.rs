@@ -44,7 +44,7 @@ fn missing_partition(
     change: &GroupChange,
 ) -> Option<Violation> {
     let GroupChange::Generation { generation, owners, .. } = change else { return None };
-    if !group.is_eager || !group.reconfigured_by.is_empty() {
+    if !group.is_eager || model.reconfiguration(&group.members, event.id).is_some() {
         return None;
     }
     let mut topics = model.history.setup.topics.iter();

@@ -1,6 +1,6 @@
 //! Runs the checks, and then applies the exemptions that concern all of them.
 
-use retrial_model::Model;
+use retrial_model::{END, Model};
 use retrial_plan::{Cause, Exemption};
 
 use super::violation::{ProtocolViolation, ProtocolViolations};
@@ -66,8 +66,14 @@ impl Protocol {
         }
         let losses = Losses::of(model, replicas);
         let missed: Vec<ProtocolViolation> = events.of_kind(Cause::MarkerMissed).cloned().collect();
-        for found in [&mut events, &mut end, &mut stalls].into_iter().flat_map(|it| &mut it.all) {
-            let loss = losses.covering(found.group.as_deref(), &found.violation).next();
+        let dated = events
+            .all
+            .iter_mut()
+            .map(|found| (found.violation.why.last().map_or(END, |last| last.event), found));
+        for (until, found) in
+            dated.chain(end.all.iter_mut().chain(&mut stalls.all).map(|found| (END, found)))
+        {
+            let loss = losses.covering(found.group.as_deref(), &found.violation, until).next();
             let follows = missed.iter().any(|marker| found.may_follow_from_missed(marker));
             found.exempt_by(loss).exempt_if(follows, Exemption::MarkerMissed);
         }

@@ -4,7 +4,7 @@
 //! the end.
 
 use retrial_history::{ClientEvent, Event, EventId, GroupChange, OUT_OF_RANGE, PositionReason};
-use retrial_model::{Model, OffsetWrite};
+use retrial_model::{A_MINUTE, Model, OffsetWrite};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, TopicPartition};
 
@@ -16,32 +16,11 @@ type Key<'a> = (&'a str, &'a TopicPartition);
 
 /// Checks what coordinators load.
 pub(super) fn of_loads(model: &Model<'_>, violations: &mut ProtocolViolations) {
-    for key @ &(group, partition) in model.commits.keys() {
-        if model.partitions.was_recreated(partition) {
-            continue;
-        }
-        for (load, change) in
-            model.group_changes(group, ..).filter(|(it, _)| !model.is_stale(it.id))
-        {
-            let GroupChange::Loaded { offsets: Some(loaded), .. } = change else { continue };
-            let Some(last) = model.accepted_commits(group, partition, load.id).next_back() else {
-                continue;
-            };
-            let offset =
-                loaded.committed.iter().find(|it| it.partition == *partition).map(|it| it.offset);
-            let is_right = offset.is_some_and(|it| {
-                it == last.1 || model.may_be_committed(group, (partition, it), load.id)
-            });
-            if !is_right {
-                lost(
-                    model,
-                    *key,
-                    last,
-                    (load.id, format!("{} loaded {}", load.node, format_offset(offset))),
-                    violations,
-                );
-            }
-        }
+    for commit in model.commits_lost_at_loads().iter().filter(|commit| commit.in_doubt.is_none()) {
+        let (offset, load) = commit.found;
+        let coordinator = load.kind.group().map_or("its coordinator", |_| &load.node);
+        let says = format!("{coordinator} loaded {}", format_offset(offset));
+        lost(model, (commit.group, commit.partition), commit.accepted, (load.id, says), violations);
     }
 }
 
@@ -57,23 +36,11 @@ pub(super) fn at_end(model: &Model<'_>, violations: &mut ProtocolViolations) {
             of_position(model, *key, position, violations);
         }
     }
-    for (key @ &(group, partition), &(end, offset)) in &model.final_commits {
-        let Some(last) = model.accepted_commits(group, partition, end).next_back() else {
-            continue;
-        };
-        let is_right = offset.is_some_and(|it| {
-            it == last.1 || model.may_be_committed_last(group, (partition, it), end)
-        });
-        if !is_right {
-            lost(
-                model,
-                *key,
-                last,
-                (end, format!("{} is left", format_offset(offset))),
-                violations,
-            )
-            .since(last.0);
-        }
+    for commit in model.commits_lost_at_end().filter(|commit| commit.in_doubt.is_none()) {
+        let (offset, end) = commit.found;
+        let says = format!("{} is left", format_offset(offset));
+        lost(model, (commit.group, commit.partition), commit.accepted, (end.id, says), violations)
+            .since(commit.accepted.0);
     }
 }
 
@@ -128,7 +95,7 @@ fn of_position(
         true => before == 0,
         false => {
             current.iter().any(|(_, upto)| upto == offset)
-                || model.may_be_committed(group, (partition, *offset), event.id)
+                || model.commit_in_doubt(group, (partition, *offset), event.id).is_some()
         }
     };
     if !is_right {
@@ -150,8 +117,10 @@ fn lost<'f>(
     violations: &'f mut ProtocolViolations,
 ) -> &'f mut ProtocolViolation {
     let is_removed = model.offset_removal(group, partition, since..then).is_some();
-    // A coordinator may execute an operator's request and die before reporting it.
-    let is_requested = model.offset_deletions(group).any(|step| step.id < then);
+    // A coordinator may execute an operator's request and die before reporting it. The operator retries for a minute.
+    let accepted = model.history.event(since).at;
+    let is_requested =
+        model.offset_deletions(group).any(|step| step.id < then && step.at + A_MINUTE > accepted);
     let what = format!("{group} committed offset {last} of {partition}, but {says}");
     let violation = Violation::new("lost-commit", what, Cause::WrongCommittedOffset)
         .because(since, format!("{group}'s commit of offset {last} was accepted"))

@@ -11,7 +11,6 @@ use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::violation::ProtocolViolations;
-use crate::exemptions::is_clock_skewed;
 use crate::violation::{Violation, at};
 
 pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
@@ -33,10 +32,15 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
                 }
             }
         }
-        if let Some(violation) = marker_removed_early(model, event, partition, batches) {
+        let stays = model.retention(partition, event.id).tombstones;
+        let removed_within = |age| marker_removed_early(model, event, partition, batches, age);
+        if let Some(violation) = removed_within(stays) {
+            let certain =
+                removed_within(stays.saturating_sub(model.clock_skew(partition, event.id)));
+            let is_skewed = certain.is_none();
             violations
-                .add(None, violation)
-                .exempt_if(is_clock_skewed(model, event.id), Exemption::ClockSkew);
+                .add(None, certain.unwrap_or(violation))
+                .exempt_if(is_skewed, Exemption::ClockSkew);
         }
     }
 }
@@ -67,11 +71,11 @@ fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
 /// the first compaction that covers the tombstone.
 fn tombstone_removal(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
     model.stored.of(acked).filter(|record| record.is_tombstone)?;
-    let topic = model.history.setup.topics.get(&acked.partition.topic.0)?;
-    let stays = topic.tombstone_retention?.as_nanos();
+    let stays =
+        |cleaning: &Event| model.retention(acked.partition, cleaning.id).tombstones.as_nanos();
     let mut covering = model.cleanings.iter().filter(|event| covers(event, acked));
     let first = covering.next()?;
-    covering.find(|event| u128::from(event.at - first.at) >= stays).map(|event| event.id)
+    covering.find(|event| u128::from(event.at - first.at) >= stays(event)).map(|event| event.id)
 }
 
 /// True if the event is a compaction that covered the record's offset.
@@ -125,8 +129,8 @@ fn marker_removed_early(
     found: &Event,
     partition: &TopicPartition,
     batches: &[BatchAt],
+    stays: std::time::Duration,
 ) -> Option<Violation> {
-    let stays = model.history.setup.topics.get(&partition.topic.0)?.tombstone_retention?;
     let start = model.partitions.last(partition).start_at(found.id);
     let marker = model.transactions.uncompacted(partition).iter().find(|it| {
         let age = found.at.checked_sub(model.history.event(it.event).at);

@@ -65,14 +65,12 @@ fn why_gone(
             batch.producer_id == first.producer
                 && (first.batch.base..marker.batch.base).contains(&batch.base)
         });
-    let stays =
-        model.history.setup.topics.get(&partition.topic.0).and_then(|it| it.tombstone_retention);
     let replicas = model.partitions.last(partition).replicas().iter();
     let away = replicas.filter(|replica| has(replica, first).is_some()).find(|replica| {
         // A marker that compaction has rewritten may be an empty batch, once `delete.retention.ms` has elapsed.
         has(replica, marker).is_none_or(|(copy, got)| {
             let age = Duration::from_nanos(copy.at - model.history.event(marker.event).at);
-            got != marker.batch && stays.is_some_and(|stays| age >= stays)
+            got != marker.batch && age >= model.retention(partition, copy.id).tombstones
         })
     });
     match away {

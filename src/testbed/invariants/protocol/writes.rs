@@ -1,13 +1,14 @@
 //! Checks that an acknowledged record stays in its log until a replica loses it or its retention expires.
 
+use retrial_history::EventId;
 use retrial_history::{Event, LogChange};
 use retrial_model::{Acked, FinalLog, Model};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::Offset;
+use retrial_types::SortedMap;
 
 use super::copies::covers;
 use super::violation::{ProtocolViolations, is_real};
-use crate::exemptions::is_clock_skewed;
 use crate::replicas::Replicas;
 use crate::violation::{Evidence, GroupedViolations, Violation, at};
 
@@ -21,15 +22,32 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     if !model.partitions.have_deletions() {
         return;
     }
-    // Real programs set their own timestamps, on which retention is based.
-    for is_of_program in [false, true] {
-        let of = |acked: &Acked<'_>| is_real(model, &acked.record.producer) == is_of_program;
-        for violation in deleted_too_early(model, of) {
+    let mut by_exemption: SortedMap<_, Vec<_>> = SortedMap::new();
+    for acked in &model.acked {
+        let Some(deletion) = first_deletion(model, acked) else { continue };
+        let Some(remaining) = model.remaining_retention(acked, deletion) else { continue };
+        // Real programs set their own timestamps, on which retention is based.
+        let is_of_program = is_real(model, &acked.record.producer);
+        let is_skewed = remaining <= model.clock_skew(acked.partition, deletion);
+        by_exemption.entry((is_of_program, is_skewed)).or_default().push((acked, deletion));
+    }
+    for ((is_of_program, is_skewed), deletions) in by_exemption {
+        for violation in deleted_too_early(model, deletions) {
             let found = violations.add(None, violation);
             found.exempt_if(is_of_program, Exemption::RealClient);
-            found.exempt_if(is_clock_skewed(model, found.at), Exemption::ClockSkew);
+            found.exempt_if(is_skewed, Exemption::ClockSkew);
         }
     }
+}
+
+/// Returns the first deletion of the record by any replica. At a reused offset a follower may have had another record, so only
+/// the leader counts there.
+fn first_deletion(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
+    let record = model.stored.of(acked).filter(|record| !record.is_lost())?;
+    let by_any =
+        model.partitions.of_replica(record.partition, record.since).expiry_of(record.offset);
+    let by_any = by_any.filter(|deletion| record.replaces.is_none() && *deletion > record.since);
+    by_any.or_else(|| model.early_deletion(acked))
 }
 
 fn awaits_replicas(model: &Model<'_>, acked: &Acked<'_>) -> bool {
@@ -51,15 +69,15 @@ fn without_offset(model: &Model<'_>, acked: &Acked<'_>) -> Option<Violation> {
 
 /// Returns a violation for each deletion that removed some of these records too early: before `retention.ms` had
 /// elapsed since they were sent, or beyond the offset that an operator requested.
-pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> Vec<Violation> {
+pub fn deleted_too_early<'a>(
+    model: &Model<'_>,
+    deletions: impl IntoIterator<Item = (&'a Acked<'a>, EventId)>,
+) -> Vec<Violation> {
     let mut violations = GroupedViolations::new();
-    for acked in model.acked.iter().filter(|acked| of(acked)) {
-        let Some(deletion) = model.early_deletion(acked) else { continue };
+    for (acked, deletion) in deletions {
         let place = at(acked.partition, acked.offset);
         violations.add(deletion, place.clone(), || {
             let node = &model.history.event(deletion).node;
-            let topic = &model.history.setup.topics[&acked.partition.topic.0];
-            let by = if topic.deleted_before.is_some() { "DeleteRecords" } else { "retention" };
             let says = format!("{} was acked at {place}", acked.record);
             Violation::new(
                 "lost-write",
@@ -67,7 +85,7 @@ pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> 
                 Cause::DeletedEarly,
             )
             .because(acked.event, says)
-            .because(deletion, format!("{by} on {node} deleted it too early"))
+            .because(deletion, format!("{node} deleted it too early"))
             .of([place])
         });
     }

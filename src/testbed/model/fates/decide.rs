@@ -178,9 +178,8 @@ impl Past<'_, '_> {
     /// True if `delete.retention.ms` has elapsed since the append. The invariants check that it starts with a cleaning.
     fn has_expired(&self, tombstone: &StoredRecord<'_>, at: EventId) -> bool {
         let history = self.model.history;
-        let topic = history.setup.topics.get(&tombstone.partition.topic.0);
         let age = Duration::from_nanos(history.event(at).at - history.event(tombstone.since).at);
-        topic.and_then(|topic| topic.tombstone_retention).is_some_and(|retention| age >= retention)
+        age >= self.model.retention(tombstone.partition, at).tombstones
     }
 
     /// Returns the corruption of the record on the broker that led at the event, unless that has fetched it again since.

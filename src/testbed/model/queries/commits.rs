@@ -2,13 +2,26 @@
 
 use std::ops::Range;
 
-use retrial_history::{EventId, GroupChange, Outcome, PartitionOffset};
-use retrial_types::{Offset, TopicPartition};
+use retrial_history::{Event, EventId, GroupChange, Outcome, PartitionOffset};
+use retrial_types::{Offset, SortedSet, TopicPartition};
 
 use crate::clients::machine_of;
 use crate::groups::{Commit, CommitCall};
-use crate::timelines::{AcceptedCommit, PartitionTimeline};
+use crate::timelines::{AcceptedCommit, END, PartitionTimeline};
 use crate::{model::Model, transactions::Transaction};
+
+/// An accepted commit that was not in effect at a later event, although no other had replaced it.
+#[derive(Clone, Copy, Debug)]
+#[allow(missing_docs)]
+pub struct LostCommit<'a> {
+    pub group: &'a str,
+    pub partition: &'a TopicPartition,
+    pub accepted: (EventId, Offset),
+    /// The offset that a coordinator had instead, and the event that shows it.
+    pub found: (Option<Offset>, &'a Event),
+    /// A commit of that offset with an unknown outcome. If there is one, nothing need have been lost.
+    pub in_doubt: Option<EventId>,
+}
 
 fn has(offsets: &[PartitionOffset], partition: &TopicPartition, offset: Offset) -> bool {
     offsets.iter().any(|it| it.partition == *partition && it.offset == offset)
@@ -90,62 +103,139 @@ impl<'a> Model<'a> {
         certain.map(|(event, commit)| (*event, commit.offset))
     }
 
-    /// True if the offset may be in effect at the event although it is not among the accepted commits: its request got
-    /// no response, a replaced coordinator accepted it, or it is in a transaction whose commit was requested.
-    pub fn may_be_committed(
+    /// Returns the commits that a new coordinator did not load.
+    pub fn commits_lost_at_loads(&self) -> Vec<LostCommit<'a>> {
+        let mut lost = Vec::new();
+        for &(group, partition) in self.commits.keys() {
+            for (load, offsets) in self.loads(group) {
+                // A coordinator may still have the offsets of the earlier topic.
+                if self.partitions.is_recreated(partition, self.partitions.at(partition, load.id)) {
+                    continue;
+                }
+                let own = offsets.iter().find(|loaded| loaded.partition == *partition);
+                lost.extend(self.lost_commit(group, partition, (own.map(|own| own.offset), load)));
+            }
+        }
+        lost
+    }
+
+    /// Returns the commits that are not in effect at the end.
+    pub fn commits_lost_at_end(&self) -> impl Iterator<Item = LostCommit<'a>> {
+        self.final_commits.iter().filter_map(|(&(group, partition), &(end, offset))| {
+            let lost = self.lost_commit(group, partition, (offset, self.history.event(end)))?;
+            let unconfirmed = || self.unconfirmed_commit(group, (partition, offset?), end);
+            Some(LostCommit { in_doubt: lost.in_doubt.or_else(unconfirmed), ..lost })
+        })
+    }
+
+    fn lost_commit(
+        &self,
+        group: &'a str,
+        partition: &'a TopicPartition,
+        found @ (offset, event): (Option<Offset>, &'a Event),
+    ) -> Option<LostCommit<'a>> {
+        let last = self
+            .accepted_commits(group, partition, event.id)
+            .rfind(|(commit, _)| *commit < event.id);
+        let accepted = last.filter(|(_, last)| offset != Some(*last))?;
+        let in_doubt =
+            offset.and_then(|offset| self.commit_in_doubt(group, (partition, offset), event.id));
+        Some(LostCommit { group, partition, accepted, found, in_doubt })
+    }
+
+    /// Returns the committed offsets with which each coordinator of the group began.
+    ///
+    /// A coordinator that finds nothing of a group in its log reports no load. Its first decision shows that, or else the end of
+    /// the trial, by when it must have loaded its log.
+    fn loads(&self, group: &str) -> Vec<(&'a Event, &'a [PartitionOffset])> {
+        let mut loads = Vec::new();
+        if self.history.setup.apache_kafka {
+            return loads;
+        }
+        let start = |node: &str, at| self.starts(node).rfind(|start| *start <= at);
+        let mut processes = SortedSet::new();
+        for (event, change) in self.group_changes(group, ..) {
+            let is_new = processes.insert((&event.node, start(&event.node, event.id)));
+            match change {
+                _ if self.is_stale(event.id) => {}
+                GroupChange::Loaded { offsets, .. } => {
+                    loads.extend(offsets.as_ref().map(|loaded| (event, &loaded.committed[..])));
+                }
+                _ => loads.extend(is_new.then_some((event, &[][..]))),
+            }
+        }
+        let timeline = self.partitions.last(&self.offsets_partition(group));
+        if let Some(leader) = timeline.leader_at(END)
+            && self.final_states.contains_key(group)
+            && !processes.contains(&(leader, start(leader, END)))
+        {
+            let elections = timeline.leaders.changes().iter().rev();
+            let own = elections.take_while(|(_, elected)| elected.leader.as_ref() == Some(leader));
+            let since = own.last().map(|(election, _)| *election).max(start(leader, END));
+            loads.extend(since.map(|since| (self.history.event(since), &[][..])));
+        }
+        loads
+    }
+
+    /// Returns a commit by which the offset may be in effect at the event although it is not among the accepted ones: its request
+    /// got no response, a replaced coordinator accepted it, or it is in a transaction whose commit was requested.
+    pub fn commit_in_doubt(
         &self,
         group: &str,
         (partition, offset): (&TopicPartition, Offset),
         at: EventId,
-    ) -> bool {
-        let mut calls = self.group(group).commit_calls.iter().take_while(|it| it.invoked < at);
-        let mut reported = self.reported_commits(group, partition, at).iter();
-        let mut transactions = self.transactions.all.iter();
-        calls.any(|call| {
+    ) -> Option<EventId> {
+        let calls = self.group(group).commit_calls.iter().take_while(|call| call.invoked < at);
+        let unanswered = calls.filter(|call| {
             let ended = call.ended.filter(|(event, _)| *event < at);
             has(call.offsets, partition, offset)
                 && ended.is_none_or(|(_, outcome)| matches!(outcome, Outcome::Unknown { .. }))
-        }) || reported.any(|(event, it)| it.offset == offset && self.is_in_doubt(partition, *event))
-            || transactions.any(|transaction| {
-                let Some(requested) = transaction.commit_requested.filter(|it| *it < at) else {
-                    return false;
-                };
-                self.works_for(transaction.node, group)
-                    && transaction
-                        .offsets
-                        .iter()
-                        .any(|it| it.partition == *partition && it.offset == offset)
+        });
+        let reported = self.reported_commits(group, partition, at).iter();
+        let stale = reported.filter(|(event, commit)| {
+            commit.offset == offset && self.is_in_doubt(partition, *event)
+        });
+        let requested = self.transactions.all.iter().filter_map(|transaction| {
+            let mut offsets = transaction.offsets.iter();
+            transaction.commit_requested.filter(|&requested| {
+                requested < at
+                    && self.works_for(transaction.node, group)
+                    && offsets.any(|sent| sent.partition == *partition && sent.offset == offset)
                     && !self.is_reached(group, (partition, offset), requested, at)
                     && !self.are_offsets_aborted(group, transaction)
             })
+        });
+        unanswered
+            .map(|call| call.invoked)
+            .chain(stale.map(|(event, _)| *event))
+            .chain(requested)
+            .next()
     }
 
-    /// Like [`Self::may_be_committed`], for the end of the trial. By then a commit that returned an error may also be
-    /// in effect, because the coordinator may have appended it before being replaced. So may the offsets of a
-    /// transaction whose end no coordinator has reported.
-    pub fn may_be_committed_last(
+    /// Returns a commit of the offset that returned an error, which its coordinator may have appended before being replaced,
+    /// or the offsets of a transaction whose end no coordinator has reported.
+    fn unconfirmed_commit(
         &self,
         group: &str,
         place @ (partition, offset): (&TopicPartition, Offset),
         end: EventId,
-    ) -> bool {
+    ) -> Option<EventId> {
         let log = self.group(group);
-        let mut failed =
-            log.commit_calls.iter().filter(|it| !matches!(it.ended, Some((_, Outcome::Ok))));
+        let failed = log.commit_calls.iter().rfind(|call| {
+            !matches!(call.ended, Some((_, Outcome::Ok))) && has(call.offsets, partition, offset)
+        });
         let pending =
             log.coordinator_events.iter().rev().find_map(|event| match event.kind.group()? {
                 (_, GroupChange::OffsetsPending { producer_id, offsets, .. }) => {
-                    let own = offsets.iter().find(|it| it.partition == *partition)?;
+                    let own = offsets.iter().find(|sent| sent.partition == *partition)?;
                     let is_aborted = self.transactions.are_offsets_aborted(*producer_id, event.id);
                     (!is_aborted).then_some((event.id, own.offset))
                 }
                 _ => None,
             });
-        failed.any(|call| has(call.offsets, partition, offset))
-            || self.may_be_committed(group, place, end)
-            || pending.is_some_and(|(event, it)| {
-                it == offset && !self.is_reached(group, place, event, end)
-            })
+        let pending = pending
+            .filter(|&(event, sent)| sent == offset && !self.is_reached(group, place, event, end));
+        failed.map(|call| call.invoked).or(pending.map(|(event, _)| event))
     }
 
     /// True if a commit of at least this offset took effect between the two events.

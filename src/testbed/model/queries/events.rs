@@ -2,7 +2,8 @@
 
 use std::{borrow::Borrow, hash::Hash, ops::RangeBounds, sync::Arc};
 
-use retrial_history::{Event, EventId, GroupChange};
+use retrial_history::{Event, EventId, GroupChange, TrialEvent};
+use retrial_plan::Action;
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -10,6 +11,21 @@ use crate::index::{Events, Index, within};
 use crate::{model::Model, transactions::Append};
 
 impl<'a> Model<'a> {
+    /// Returns the action of a `Step` event.
+    pub fn action_of(&self, event: &Event) -> Option<&'a Action> {
+        let TrialEvent::Step { step, .. } = event.kind.trial()? else { return None };
+        self.history.setup.actions.get(*step)
+    }
+
+    /// Returns the steps that fired before the event, in order, each with its action.
+    pub fn actions(
+        &self,
+        before: EventId,
+    ) -> impl DoubleEndedIterator<Item = (&'a Event, &'a Action)> {
+        let fired = within(&self.steps, ..before, |step| step.id).iter();
+        fired.filter_map(|&step| Some((step, self.action_of(step)?)))
+    }
+
     fn select<'m, K: Borrow<Q> + Clone + Eq + Hash + 'a, Q: Eq + Hash + ?Sized>(
         &self,
         index: &'m Index<K>,

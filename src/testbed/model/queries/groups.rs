@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Delivery, Event, EventId, GroupChange, RecordId, TrialEvent};
+use retrial_history::{Delivery, Event, EventId, GroupChange, RecordId};
+use retrial_plan::Action;
 use retrial_types::{Offset, TopicPartition};
 
-use crate::timelines::{PartitionTimeline, Timeline};
+use crate::timelines::{END, PartitionTimeline, Timeline};
 use crate::{clients::machine_of, index::within};
 use crate::{groups::GroupLog, model::Model};
 
@@ -183,9 +184,22 @@ impl<'a> Model<'a> {
 
     /// Returns the fired steps in which an operator deletes or resets the group's offsets without a commit, in order.
     pub fn offset_deletions(&self, group: &str) -> impl DoubleEndedIterator<Item = &'a Event> {
-        let planned = self.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
-        self.steps.iter().copied().filter(move |event| {
-            matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if planned.contains(step))
-        })
+        let deletions = self.actions(END).filter(move |(_, action)| match action {
+            Action::DeleteGroup { group: of } | Action::DeleteOffsets { group: of } => of == group,
+            Action::ResetOffsets { group: of, .. } => {
+                of == group && self.shares.contains_key(group)
+            }
+            _ => false,
+        });
+        deletions.map(|(step, _)| step)
+    }
+
+    /// Returns the last step before the event that restarts one of the members with different settings.
+    pub fn reconfiguration(&self, members: &[Arc<str>], before: EventId) -> Option<EventId> {
+        let last = self.actions(before).rfind(|(_, action)| {
+            matches!(action, Action::Deploy { node, config, .. }
+                if !config.is_empty() && members.contains(&node.to_string().into()))
+        });
+        last.map(|(step, _)| step.id)
     }
 }

@@ -1,7 +1,7 @@
 //! Queries about records: when they were sent, how their sends ended, and whether the logs have them.
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, NodeName, Outcome, ProgramEvent, RecordId, TrialEvent,
+    ClientEvent, Event, EventId, EventKind, NodeName, Outcome, ProgramEvent, RecordId,
 };
 use retrial_plan::{Reference, Subject};
 use retrial_types::{Offset, TopicPartition};
@@ -174,24 +174,5 @@ impl<'a> Model<'a> {
         offset: Offset,
     ) -> Option<&Transaction<'a>> {
         self.transactions.of_record(self.logs.get(partition)?.at(offset)?.id.as_ref()?)
-    }
-
-    /// Returns the event that deleted the record too early: by retention before `retention.ms` had elapsed since the
-    /// send, or by an operator's request for a lower offset.
-    pub fn early_deletion(&self, acked: &Acked<'_>) -> Option<EventId> {
-        let Fate::Deleted(deleted) = self.fate_of(acked)? else { return None };
-        self.history.event(deleted).kind.log()?;
-        let topic = self.history.setup.topics.get(&acked.partition.topic.0)?;
-        if let Some(before) = topic.deleted_before {
-            return (acked.offset >= before).then_some(deleted);
-        }
-        let mut steps = self.steps.iter().take_while(|step| step.id < deleted);
-        let is_changed = steps.any(|event| {
-            let Some(TrialEvent::Step { step, .. }) = event.kind.trial() else { return false };
-            topic.changed_by.contains(step)
-        });
-        let kept = topic.retention.filter(|_| !is_changed)?.as_nanos();
-        let [sent, gone] = [self.sent(acked.record)?, deleted].map(|id| self.history.event(id).at);
-        (u128::from(gone.saturating_sub(sent)) < kept).then_some(deleted)
     }
 }

@@ -93,11 +93,6 @@ impl<'a> Model<'a> {
         self.history.setup.contracts.get(self.history.setup.main_group(of)).map(|it| &**it)
     }
 
-    /// Returns where the committed copies of an output record are in the final logs.
-    pub fn copies_of(&self, record: &RecordId) -> &[(&'a TopicPartition, Offset)] {
-        self.copies.get(record).map_or(&[], Vec::as_slice)
-    }
-
     /// True if the effect or hop with this index is at the output with this name, or if there is no name.
     pub fn is_at(&self, of: &str, effect: usize, output: Option<&str>) -> bool {
         output.is_none_or(|name| *self.history.setup.effects_of(of)[effect].name == *name)

@@ -31,10 +31,9 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Returns the event of the effect that this output record is, whatever became of the record.
-    pub fn effect_of(&self, output: &RecordId) -> Option<EventId> {
-        let mut effects = self.output_effects.iter();
-        effects.find(|(index, _)| self.outputs[*index] == *output).map(|(_, event)| *event)
+    /// Returns the output records that are effects, whatever became of them, each with the event of its effect.
+    pub(crate) fn output_effects(&self) -> impl Iterator<Item = (&RecordId, EventId)> {
+        self.output_effects.iter().map(|(index, event)| (&self.outputs[*index], *event))
     }
 }
 

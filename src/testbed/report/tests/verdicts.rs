@@ -105,7 +105,7 @@ fn a_verdict_that_holds_has_its_basis_in_json() {
     let line = lines.iter().find(|line| line["guarantee"] == "processed-at-most-once").unwrap();
     let basis = serde_json::json!({
         "checked": 7, "unit": "record", "faults": { "client-crashes": 1 }, "faults-missed": 0,
-        "excluded": {}, "exclusions": [], "caveat": null,
+        "exclusions": [], "caveat": null,
     });
     assert_eq!(line["basis"], basis);
 }
@@ -162,7 +162,7 @@ fn a_sweep_counts_unknowns_by_guarantee_and_reason() {
 #[test]
 fn a_bug_is_blamed_on_the_software_that_ran() {
     let mut trial = sample::lesson();
-    let Some(Verdict::Violated { violations }) = &trial.expectation_results[1].verdict else {
+    let Some(Verdict::Violated { violations, .. }) = &trial.expectation_results[1].verdict else {
         panic!()
     };
     let mut violation = violations[0].clone();

@@ -107,7 +107,7 @@ struct Logs<'l> {
 
 impl FinalLogs for Logs<'_> {
     fn copies(&self, record: &RecordId) -> usize {
-        self.model.copies_of(record).len()
+        self.model.stored.surviving_copies(record)
     }
 
     fn is_required(&self, group: &str, producer: &str, number: u64) -> bool {

@@ -7,12 +7,11 @@ use retrial_config::{
     BrokerConfig, CleanupPolicy, ConfigError, GroupProtocol, IsolationLevel, ProducerConfig,
     Settings, ShareGroupConfig, Side, TopicConfig,
 };
-use retrial_history::{EffectSetup, GroupSetup, ProducerSetup, Setup, TopicSetup};
+use retrial_history::{EffectSetup, GroupSetup, ProducerSetup, Retention, Setup, TopicSetup};
 use retrial_plan::{
     Action, ClientLibrary, ConfigMap, EffectKind, EffectPlan, GroupPlan, Observable, Plan,
-    ReaderPlan, SeekTo, Step,
+    ReaderPlan,
 };
-use retrial_types::Offset;
 
 pub(super) fn setup(plan: &Plan) -> Setup {
     let broker = broker_config(plan);
@@ -50,9 +49,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         callers: callers.chain(inputs).collect(),
         contracts: IndexMap::new(),
         follows: follows.collect(),
-        routine_steps: (0..plan.steps.len())
-            .filter(|index| plan.steps[*index].action.is_routine())
-            .collect(),
+        actions: plan.steps.iter().map(|step| step.action.clone()).collect(),
         printed_inputs: printed_inputs(plan),
         servers: plan.servers.keys().map(|name| name.as_str().into()).collect(),
         historical_bugs: plan
@@ -62,6 +59,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
             .collect(),
         voters: plan.cluster.controllers.names().map(Into::into).collect(),
         min_insync_replicas: replicas(&defaults),
+        retention: retention(&defaults),
     };
     for (main, group) in &plan.groups {
         for (name, topics) in &group.additional_groups {
@@ -69,7 +67,6 @@ pub(super) fn setup(plan: &Plan) -> Setup {
             let additional = GroupSetup {
                 topics: topics.iter().map(|topic| topic.as_str().into()).collect(),
                 members: members.map(Into::into).collect(),
-                deleted_by: Vec::new(),
                 ..setup.groups[main.as_str()].clone()
             };
             setup.groups.insert(name.as_str().into(), additional);
@@ -126,68 +123,33 @@ fn replicas(topic: &TopicConfig) -> u32 {
 fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
     let topic = &plan.topics[name];
     let config = read(defaults.with_overrides(&settings(Side::Topic, &topic.config)));
-    let is_change = |index: &usize| match &plan.steps[*index].action {
-        // A recreated topic has different settings.
+    // A recreated topic has different settings.
+    let changes = plan.steps.iter().any(|step| match &step.action {
         Action::AlterConfig { topic, .. } | Action::DeleteTopic { topic } => topic == name,
-        // The history does not distinguish an operator's deletion from retention.
-        Action::DeleteRecords { partition, .. } => partition.topic.as_str() == name,
         _ => false,
-    };
-    let changed_by: Vec<_> = (0..plan.steps.len()).filter(is_change).collect();
-    let changes = !changed_by.is_empty();
+    });
     let is_compacted_later = plan.steps.iter().any(|step| {
         matches!(&step.action, Action::AlterConfig { topic, config, .. }
             if topic == name && config.get("cleanup.policy").is_some_and(|it| it.contains("compact")))
     });
-    let keeps_tombstone_retention =
-        changed_by.iter().all(|index| match &plan.steps[*index].action {
-            Action::AlterConfig { config, replace, .. } => {
-                !replace && config.get("delete.retention.ms").is_none()
-            }
-            Action::DeleteRecords { .. } => true,
-            _ => false,
-        });
     let has_chosen_timestamps =
         plan.producers.values().any(|it| it.topic == name && it.timestamp.is_some());
-    // Retention goes by the timestamps of records, which then say nothing about when they were sent.
-    let retention_is_known = !has_chosen_timestamps || config.retention.is_none();
-    let limit = plan.run.limit.map(|limit| limit.0);
-    let outlasts_trial = config.retention_bytes.is_none()
-        && retention_is_known
-        && config.retention.is_none_or(|kept| limit.is_some_and(|limit| kept > limit));
     TopicSetup {
         partitions: topic.partitions,
         min_insync_replicas: replicas(&config),
         compacted: config.cleanup_policy != CleanupPolicy::Delete || is_compacted_later,
         syncs_each_append: config.flush_messages == Some(1) && !changes,
-        tombstone_retention: keeps_tombstone_retention
-            .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),
-        retention: config
-            .retention
-            .filter(|_| config.retention_bytes.is_none() && retention_is_known),
-        changed_by,
-        deleted_before: deleted_before(plan, name).filter(|_| outlasts_trial),
+        retention: retention(&config),
         has_chosen_timestamps,
     }
 }
 
-/// Returns the highest offset of the steps that delete records of the topic, if each of them names one.
-fn deleted_before(plan: &Plan, name: &str) -> Option<Offset> {
-    let mut highest = None;
-    for step in &plan.steps {
-        match &step.action {
-            Action::DeleteRecords { partition, before } if partition.topic.as_str() == name => {
-                let SeekTo::Offset(offset) = before else { return None };
-                highest = highest.max(Some(Offset(*offset)));
-            }
-            Action::AlterConfig { topic, .. } | Action::DeleteTopic { topic } if topic == name => {
-                return None;
-            }
-            Action::Skew { .. } => return None,
-            _ => {}
-        }
+fn retention(topic: &TopicConfig) -> Retention {
+    let by_size = topic.retention_bytes.map(|_| Duration::ZERO);
+    Retention {
+        records: by_size.or(topic.retention).unwrap_or(Duration::MAX),
+        tombstones: Duration::from_millis(topic.delete_retention_ms.unsigned_abs()),
     }
-    highest
 }
 
 fn of_producer(topic: &str, config: &ProducerConfig) -> ProducerSetup {
@@ -207,17 +169,7 @@ fn of_members(plan: &GroupPlan) -> impl Iterator<Item = (Arc<str>, ProducerSetup
     })
 }
 
-/// True if the step changes a group's offsets without a commit, so that the history does not show the change.
-fn deletes_offsets(step: &Step, name: &str, plan: &GroupPlan) -> bool {
-    match &step.action {
-        Action::DeleteGroup { group } | Action::DeleteOffsets { group } => group == name,
-        Action::ResetOffsets { group, .. } => group == name && plan.share.is_some(),
-        _ => false,
-    }
-}
-
 fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig) -> GroupSetup {
-    let steps = &whole.steps;
     let share = plan.share.clone().map(|own| shares.with(Some(&own.into_iter().collect())));
     let configs = read(plan.client_configs(name));
     let instance_ids = plan.members.iter().zip(&configs).filter_map(|(member, config)| {
@@ -231,12 +183,11 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
         program: plan.is_program(),
         shows_work: !plan.is_program() || !plan.effect.is_empty(),
         reader: false,
-        deleted_by: (0..steps.len())
-            .filter(|step| deletes_offsets(&steps[*step], name, plan))
-            .collect(),
-        reconfigured_by: (0..steps.len())
-            .filter(|step| reconfigures(&steps[*step], plan))
-            .collect(),
+        rebalance_timeout: configs
+            .iter()
+            .map(|config| config.max_poll_interval)
+            .min()
+            .unwrap_or_default(),
         read_committed: match share {
             Some(share) => share.isolation == IsolationLevel::ReadCommitted,
             None => configs.iter().all(|config| config.reads_committed()),
@@ -246,12 +197,6 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
         delivery_limit: share.map(|share| share.delivery_limit),
         instance_ids: instance_ids.collect(),
     }
-}
-
-/// True if the step restarts a member of the group with different settings.
-fn reconfigures(step: &Step, group: &GroupPlan) -> bool {
-    matches!(&step.action, Action::Deploy { node, config, .. }
-        if !config.is_empty() && group.members.contains(&node.to_string()))
 }
 
 /// Returns the kind of a group's effects. For a real program it follows from the declared effects.
@@ -304,8 +249,7 @@ fn of_reader(name: &str, plan: &ReaderPlan) -> GroupSetup {
         program: false,
         shows_work: true,
         reader: true,
-        deleted_by: Vec::new(),
-        reconfigured_by: Vec::new(),
+        rebalance_timeout: Duration::ZERO,
         read_committed: read(plan.client_config(name)).reads_committed(),
         instance_ids: IndexMap::new(),
         matches_once: false,
