@@ -1,6 +1,6 @@
 //! Lists what a trial did to its machines, and how long each fault lasted.
 
-use retrial_history::{Event, EventId, FaultKind, Loss, MachineEvent, PROGRAM_FAILED, TrialEvent};
+use retrial_history::{Event, EventId, FaultKind, Loss, MachineEvent, PROGRAM_FAILED};
 use retrial_model::{END, Model, machine_of};
 use retrial_types::node_id;
 use rustc_hash::FxHashSet as HashSet;

@@ -23,10 +23,12 @@ const LOADED: &str = "c makes T b1,b2,b3; shop initialises till; shop opens; sho
     c elects T b2; b2 leads T 1@1; b2 writes T 1 1; b3 copies T 0 0; b3 copies T 1 1; c elects T b3; b3 leads T 2@2; shop ends commit";
 
 /// A plan whose only step deletes the group.
-const DELETION: &str = r#"plans={"do":"delete-group","group":"billing"}"#;
+const DELETION: &str = r#"plans={"delete-group":{"group":"billing"}}"#;
 /// A record that is deleted a minute early, by a broker whose clock is a minute ahead.
-const SKEWED: &str = r#"plans={"do":"skew","node":"b1","by":"60s"}; keeps-a-minute; c makes b1; shop acks 0;
-    step 0 b1 suffers moved-clock; b1 expires 1"#;
+const SKEWED: &str = concat!(
+    r#"plans={"skew":{"node":"b1","by":"60s"}}; keeps-a-minute; c makes b1; shop acks 0; "#,
+    "step 0 b1 suffers moved-clock; b1 expires 1"
+);
 
 /// Each case is an exemption, a history that uses it, and a replacement after which an invariant is violated.
 const CASES: &str = "

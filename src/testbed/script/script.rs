@@ -36,7 +36,7 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// - effects: `upserts`, `produces` (to `refunds`), `is-a-program`, `has-effects`, `hides-its-work`;
 /// - the group: `reads-committed`, `is-static`, `shares-an-instance-id`, `matches-once`, `is-eager`, `has-sessions` (of
 ///   45 s), `is-a-reader`, `is-a-share-group` (with a delivery limit of 2);
-/// - the plan's steps, in order: `plans={"do":"delete-group","group":"billing"}`;
+/// - the plan's steps, in order: `plans={"delete-group":{"group":"billing"}}`;
 /// - the cluster: `on-apache-kafka`, `with-truncation` (or another historical bug).
 ///
 /// On the compacted topic a record's number is its key. The records of `eraser` are tombstones, which are kept for a

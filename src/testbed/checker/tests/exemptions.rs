@@ -31,9 +31,9 @@ const CASES: &str = "
     * log 1 => log orders-0@ end=3
     = violated orders acked-records-survive
     A shorter retention counts from the step that requests it.
-    * wait 60000 => plans={\"do\":\"alter-config\",\"topic\":\"orders\",\"config\":{\"delete.retention.ms\":\"0\"}}; step 0
+    * wait 60000 => plans={\"alter-config\":{\"topic\":\"orders\",\"config\":{\"delete.retention.ms\":\"0\"}}}; step 0
     = holds orders acked-records-survive
-    * wait 60000 => plans={\"do\":\"alter-config\",\"topic\":\"orders\",\"config\":{\"delete.retention.ms\":\"0\"}}
+    * wait 60000 => plans={\"alter-config\":{\"topic\":\"orders\",\"config\":{\"delete.retention.ms\":\"0\"}}}
     = violated orders acked-records-survive
 
     # retention

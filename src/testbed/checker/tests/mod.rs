@@ -8,6 +8,7 @@ mod exemptions;
 mod expectations;
 mod faults;
 mod groups;
+mod later;
 mod logs;
 mod members;
 mod mutations;
@@ -95,7 +96,7 @@ fn check_line(line: &str, description: &[&str], history: &str) {
             ("excluded", Verdict::Unknown { reason, .. }) if reason.contains(" excluded (") => {
                 continue;
             }
-            (_, Verdict::Violated { mut violations }) if violations.len() == 1 => {
+            (_, Verdict::Violated { mut violations, .. }) if violations.len() == 1 => {
                 violations.remove(0)
             }
             (_, other) => panic!("{guarantee:?}: {other:?}"),

@@ -142,7 +142,7 @@ fn unexplained_anomalies_are_attributed_to_their_component() {
 
         # an operator deletes the first record
         keeps-a-minute
-        plans={\"do\":\"delete-records\",\"partition\":\"orders-0\",\"before\":1}
+        plans={\"delete-records\":{\"partition\":\"orders-0\",\"before\":1}}
         shop acks 0..2
         step 0
         b1 expires 1

@@ -136,7 +136,7 @@ const CASES: &str = "
     log 1 start=1
     = deleted-early orders acked-records-survive 0@0
     - shop#0 was acked at orders-0@0
-    - retention on b1 deleted it too early
+    - b1 deleted it too early
     * wait 59000 => wait 60000
     = holds orders acked-records-survive
 
