@@ -7,7 +7,8 @@
 //!    Unless the send has failed, one with another partition or sequence number is a resend, which has its own outcome.
 //! 3. Anything else is a new send, even if it reuses a sequence number.
 //!
-//! Rule 2 is a guess if the program also sends that content repeatedly on purpose. That is reported as uncertain.
+//! Rule 2 is a guess if the program also sends that content repeatedly on purpose, or if the send has no sequence
+//! number and still awaits its response. Then both keep their own outcome. Each guess is reported as uncertain.
 //!
 //! These rules compare sends within one process and one [`Scope`]. If the scenario declares a program's records
 //! `unique`, equal content on one topic is always the same record, from whichever process, producer or transaction of
@@ -203,6 +204,11 @@ impl Sends {
         equals.is_suspect |=
             failed.or(slow).is_some() || (was_buffered && matches!(scope, Scope::Client(_)));
         equals.is_repeated |= earlier.is_none() && equals.last.is_some();
+        // Nothing on the wire says whether the client has given up on that request.
+        let may_be_other = !self.are_unique
+            && failed.is_none()
+            && record.sequenced.is_none()
+            && earlier.is_some_and(|index| all[index].status == Status::Open);
         let relation = earlier.map_or(Relation::New, |index| {
             let Attempt { last, status, began, .. } = &all[index];
             let is_other_call = last.timestamp != record.timestamp
@@ -210,7 +216,7 @@ impl Sends {
             // Nothing has happened yet that would make a client retry.
             let is_too_soon = failed.is_none() && now - *began < SLOW;
             // The broker may acknowledge both in different places, and must then keep both. A send has only one outcome.
-            let is_beside = failed.is_none() && last.has_other_place(record);
+            let is_beside = may_be_other || (failed.is_none() && last.has_other_place(record));
             if is_other_call || is_too_soon || is_beside || *status == Status::Abandoned {
                 Relation::Resend(index)
             } else {
@@ -220,7 +226,7 @@ impl Sends {
         if let Relation::Resend(index) = relation {
             all[index].is_resent = true;
         }
-        (relation, equals.is_suspect && equals.is_repeated)
+        (relation, may_be_other || (equals.is_suspect && equals.is_repeated))
     }
 
     fn equals_of(&mut self, scope: Scope, record: &Outgoing) -> usize {

@@ -100,6 +100,25 @@ proptest! {
         let events = app.take_events();
         prop_assert_eq!(events.matches("ok app#").count(), sends.len(), "{}", events);
     }
+
+    #[test]
+    fn an_equal_send_beside_a_slow_request_is_a_retry_only_if_records_are_unique(
+        (seconds, is_librdkafka, is_unique) in (1..90_u64, any::<bool>(), any::<bool>()),
+    ) {
+        let mut app = Process::new();
+        app.wire.expect_unique_records(is_unique);
+        if is_librdkafka {
+            app.is_librdkafka();
+        }
+        let first = app.send(&["a"], 5, PLAIN);
+        app.wait(seconds);
+        let second = app.send(&["a"], 5, PLAIN);
+        app.produced(first, None);
+        app.produced(second, None);
+        let events = app.take_events();
+        prop_assert_eq!(events.matches("ok app#").count(), if is_unique { 1 } else { 2 }, "{}", &events);
+        prop_assert_eq!(events.contains("uncertain Sends"), !is_unique, "{}", events);
+    }
 }
 
 #[test]
