@@ -174,6 +174,17 @@ fn a_violation_in_the_warm_up_outlasts_the_fall_back_to_other_input() {
 
 #[test]
 #[ignore = "needs Python"]
+fn further_input_does_not_overwrite_a_loss_in_the_warm_up() {
+    let project = Project::new(&[("main.py", include_str!("fixtures/programs/keyed_warm_up.py"))]);
+    let input = ["--set=producers.input.every=500ms", r#"--set=producers.input.key="k{i%7}""#];
+    let flags =
+        ["--set=groups.billing.members=1", "--only=leader-move", "--pairs=0", "--fail-fast"];
+    let report = project.check(1, &[&input[..], &flags].concat());
+    assert_has(&report, &["✗ billing loses work (total-differs) under no fault at all"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn an_output_that_only_a_later_record_has_is_not_left_unjudged() {
     let review = r#"b"order-45" in record.value() and not urllib.request.urlopen("http://payments/reviews", record.value())"#;
     let program =

@@ -10,7 +10,7 @@ use retrial_report::Notices;
 use retrial_trial::{ActKind, run_observed};
 use retrial_types::SortedSet;
 
-use crate::claims::{Judge, Judgement, Symptom};
+use crate::claims::{Judge, Judgement, Symptom, deviation};
 use crate::outputs::{Remarks, is_surprising, remarks};
 use crate::points::{Point, activities, points, successions};
 use crate::rounds::{END, Round, fault_id, plan_of, round_id};
@@ -170,12 +170,7 @@ impl Attempt {
                 .max()
                 .unwrap_or(healed);
             // The last write to a total may be old, and a total that differs ends the trial.
-            let is_total = violation.why.iter().any(|it| {
-                matches!(
-                    trial.history.event(it.event).kind.program(),
-                    Some(ProgramEvent::Deviated { .. })
-                )
-            });
+            let is_total = deviation(trial, violation).is_some();
             if is_total { starts.len() - 1 } else { round_at(&starts, last) }
         };
         let (judge, actions) =
@@ -202,7 +197,7 @@ impl Attempt {
             let questions: Vec<_> = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it)).collect();
             Tried {
                 // Violations after a bug are its consequences.
-                judgements: if is_bug { Vec::new() } else { judge.round(&is_own, &questions, is_last, tolerated) },
+                judgements: if is_bug { Vec::new() } else { judge.round(&is_own, &questions, is_last, tolerated, starts[index]) },
                 questions,
                 sends: if is_last { sends(trial) } else { SortedSet::new() },
                 later: self.rounds[index + usize::from(has_begun)..starts.len()].to_vec(),

@@ -5,7 +5,7 @@ use std::{cell::OnceCell, str::FromStr};
 use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 pub(crate) use retrial_harness::report::Symptom;
 use retrial_harness::report::{Column, Status};
-use retrial_history::{Deviation, Question};
+use retrial_history::{Deviation, EventId, ProgramEvent, Question};
 use retrial_hunt::{Anomaly, Find};
 use retrial_model::Model;
 use retrial_plan::{
@@ -278,10 +278,15 @@ impl<'t> Judge<'t> {
         self.result(symptom, of).map(violations).unwrap_or_default()
     }
 
+    /// An unexpected output violates both bounds. It is reported once, under the claim on losses, which is always required.
+    fn is_unexpected(&self, violation: &Violation) -> bool {
+        matches!(deviation(self.trial, violation), Some((_, Deviation::Unexpected)))
+    }
+
     /// Missing work is lost if its group has moved past it. Otherwise it still waits.
     fn waits(&self, of: &str, missing: &Violation) -> bool {
         let model = || self.model.get_or_init(|| Model::of(&self.trial.history));
-        !is_unexpected(missing)
+        !self.is_unexpected(missing)
             && !self.found(Symptom::Stall, of).is_empty()
             && !missing.records.iter().any(|it| model().has_passed(of, &it.partition, it.offset))
     }
@@ -390,16 +395,26 @@ impl<'t> Judge<'t> {
     }
 
     /// Returns the result of each claim in one round. Only the last can have stopped the programs, because each other one has
-    /// ended quiescent. `tolerated` takes the place of a stall or a duplicate in it.
+    /// ended quiescent. `tolerated` takes the place of a stall or a duplicate in it, from its `start` on.
     pub fn round(
         &self,
         is_own: &dyn Fn(&Violation) -> bool,
         questions: &[Question],
         is_last: bool,
         tolerated: Option<Symptom>,
+        start: EventId,
     ) -> Vec<Judgement> {
         use Symptom::*;
         let blocked = tolerated.filter(|it| *it != RepeatedInput);
+        // The first round has the violations of the warm-up too, which its fault cannot have caused.
+        let is_earlier = |violation: &Violation| {
+            violation
+                .why
+                .iter()
+                .map(|evidence| evidence.event)
+                .max()
+                .is_some_and(|last| last < start)
+        };
         let judged = self.results().map(|(claim, result)| {
             let (of, symptom) = (&*claim.of, claim.symptom);
             let loss = self.result(Loss, of);
@@ -411,11 +426,26 @@ impl<'t> Judge<'t> {
                 Hang => is_last && !self.is_stalled(of),
                 Uncommitted => is_last && loss.is_some_and(|it| it.met) && !self.is_stalled(of),
                 Loss | WrongValue => is_own(it) && !self.waits(of, it),
-                Duplicate | RepeatedInput => is_own(it) && !is_unexpected(it),
+                Duplicate => is_own(it) && !self.is_unexpected(it),
+                RepeatedInput => is_own(it) && !self.is_unexpected(it) && !is_earlier(it),
                 Reorder | Unmet => is_own(it),
             });
+            if !self.applies(claim, is_last, tolerated) {
+                found.retain(|violation| match symptom {
+                    Loss | WrongValue => self.is_unexpected(violation),
+                    Duplicate | Reorder => is_earlier(violation),
+                    // The evidence of a stall may be older than the record at which it happens.
+                    Unmet => {
+                        is_earlier(violation)
+                            && !self.trial.plan.groups.keys().any(|group| self.is_stalled(group))
+                    }
+                    _ => false,
+                });
+                if found.is_empty() {
+                    return Judgement::Skipped;
+                }
+            }
             match (&self.trial.end, claim.judgement(self.trial, result, found)) {
-                _ if !self.applies(claim, is_last, tolerated) => Judgement::Skipped,
                 (TrialEnd::SetupFailed { client, what, .. }, _) if is_last && claim.is_required => {
                     Judgement::Unknown(format!("{client}: {what}"))
                 }
@@ -465,12 +495,20 @@ impl<'t> Judge<'t> {
     }
 }
 
-/// An unexpected output violates both bounds. It is reported once, under the claim on losses, which is always required.
-fn is_unexpected(violation: &Violation) -> bool {
-    &*violation.anomaly == "unexpected"
+/// Returns the output that a violation is about and how it differs, if the comparison at the end has found it.
+pub(crate) fn deviation<'t>(
+    trial: &'t Trial,
+    violation: &Violation,
+) -> Option<(&'t str, Deviation)> {
+    violation.why.iter().find_map(|evidence| {
+        match trial.history.event(evidence.event).kind.program()? {
+            ProgramEvent::Deviated { output, how, .. } => Some((&**output, *how)),
+            _ => None,
+        }
+    })
 }
 
-fn violations(result: &ExpectationResult) -> Vec<&Violation> {
+pub(crate) fn violations(result: &ExpectationResult) -> Vec<&Violation> {
     match &result.verdict {
         Some(Verdict::Violated { violations, .. }) if !result.met => violations.iter().collect(),
         _ => Vec::new(),

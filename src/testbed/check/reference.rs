@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Trial, TrialEnd, Verdict};
-use retrial_history::{ProgramEvent, TrialEvent};
+use retrial_checker::{Trial, TrialEnd, Violation};
+use retrial_history::{ProgramEvent, Standing, TrialEvent};
 use retrial_hunt::Find;
 use retrial_plan::{EventName, Plan};
 use retrial_trial::run_observed;
@@ -11,7 +11,7 @@ use retrial_types::SortedMap;
 
 use crate::accept::has_new_failure;
 use crate::attempt::{Attempt, Tried};
-use crate::claims::{Judgement, Symptom};
+use crate::claims::{Judgement, Symptom, deviation, violations};
 use crate::contracts::{in_rounds, with_outputs};
 use crate::error::CheckError;
 use crate::options::Options;
@@ -168,7 +168,7 @@ impl Reference {
 }
 
 /// Takes from a warm-up that has not settled the violations that only wait for input, as the result of a window does, and
-/// returns their titles. A duplicate, a wrong order and a wrong value stay, whatever follows.
+/// returns their titles. A duplicate, a wrong order, a wrong value and a missing final value stay, whatever follows.
 fn withdraw_waiting(
     attempt: &Attempt,
     trial: &Trial,
@@ -187,8 +187,14 @@ fn withdraw_waiting(
     if has_input && outlasts_further_input(attempt, trial) {
         return withdrawn;
     }
-    for (claim, judgement) in attempt.stage.claims.iter().zip(&mut warm_up.judgements) {
+    let results = attempt.stage.claims.iter().zip(&trial.expectation_results);
+    for ((claim, result), judgement) in results.zip(&mut warm_up.judgements) {
         let Judgement::Violated(finds) = judgement else { continue };
+        if has_input
+            && violations(result).iter().any(|found| is_final_value(trial, &claim.of, found))
+        {
+            continue;
+        }
         let waiting = finds.extract_if(.., |(find, _)| {
             matches!(claim.symptom_of(&find.anomaly), Loss | Stall | Hang | Uncommitted)
         });
@@ -201,15 +207,25 @@ fn withdraw_waiting(
     withdrawn
 }
 
+/// True if a violation is about a final value whose updates the contract does not let the program merge. Further input would
+/// overwrite that, and so cannot show that the write was only waiting.
+fn is_final_value(trial: &Trial, of: &str, violation: &Violation) -> bool {
+    let setup = trial.history.setup.contracts.get(of);
+    deviation(trial, violation).zip(setup).is_some_and(|((name, _), setup)| {
+        !setup.contract.merged.contains_key(name)
+            && setup
+                .select(Some(name))
+                .any(|output| matches!(output.standing, Standing::Judged { is_state: true, .. }))
+    })
+}
+
 /// True if the failure of a warm-up remains when the same trial gets further input.
 fn outlasts_further_input(attempt: &Attempt, warm_up: &Trial) -> bool {
     let missing = |trial: &Trial| {
         let results = attempt.stage.claims.iter().zip(&trial.expectation_results);
-        let losses = results.flat_map(|(claim, result)| match (claim.symptom, &result.verdict) {
-            (Symptom::Loss, Some(Verdict::Violated { violations, .. })) => &violations[..],
-            _ => &[],
-        });
-        let records = losses.flat_map(|loss| &loss.records);
+        let losses = results.filter(|(claim, _)| claim.symptom == Symptom::Loss);
+        let records =
+            losses.flat_map(|(_, result)| violations(result)).flat_map(|loss| &loss.records);
         Vec::from_iter(records.map(|record| (record.partition.clone(), record.offset)))
     };
     let plan = continued_warm_up(&attempt.stage, &attempt.rounds);

@@ -4,6 +4,7 @@ use std::{ops::ControlFlow, sync::Arc};
 
 use proptest::{prelude::*, sample::select};
 use retrial_harness::report::{Conclusion, Severity, Status, Symptom};
+use retrial_history::EventId;
 use retrial_hunt::Shard;
 use retrial_plan::Plan;
 use retrial_report::{Charset, Layout};
@@ -11,7 +12,8 @@ use retrial_scenario::{Scenario, to_toml};
 use retrial_trial::run_trial;
 
 use crate::accept::Occurrence;
-use crate::attempt::JUDGED;
+use crate::attempt::{Attempt, JUDGED};
+use crate::claims::Judge;
 use crate::planning::singles;
 use crate::points::Point;
 use crate::reference::Reference;
@@ -164,6 +166,20 @@ proptest! {
             prop_assert!(!run_trial(&written, None, written.run.seed).passed());
         }
     }
+}
+
+#[test]
+fn a_round_tolerates_no_duplicate_from_before_its_start() {
+    let outcome = checked(&plan(COMMITS_LAST), &Options { pairs: 0, ..only(&[Fault::Kill]) });
+    let finding = &outcome.findings[0];
+    let Attempt { stage, rounds, seed } = &finding.attempt;
+    let trial = run_trial(&Arc::new(plan_of(stage, rounds, false)), None, *seed);
+    let judge = Judge::new(&stage.claims, false, &trial);
+    let status = |start| {
+        let all = judge.round(&|_| true, &[], true, Some(Symptom::RepeatedInput), EventId(start));
+        all[finding.claim.unwrap()].status()
+    };
+    assert_eq!([0, u32::MAX].map(status), [Status::NotChecked, Status::Violated]);
 }
 
 #[test]
