@@ -27,7 +27,7 @@ use crate::{
     declared::{Declared, Problem, is_empty_batch, is_removal, only_column},
     ids::{self, Slots, Work},
     items::{Fields, Item, is_masked, items, lists, payload, without_indices},
-    ledger::{Assumption, Ledger, Origin, Write},
+    ledger::{Assumption, Given, Ledger, Origin, Write, last_name},
     repeats::{Growth, growth, repeated},
     serial::Class,
     template::{self, Known, contrast, differences},
@@ -330,18 +330,6 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns the fields in which an item differs from the most similar output that an input owes there.
-    pub fn difference(&self, destination: &Destination, item: &Item, work: Work) -> Option<Fields> {
-        let slots = self.ledger.inputs[work].slots_for(item);
-        let all = destination.owed.get(&self.class(work))?.iter().map(|owed| {
-            let expected = expected(destination, owed, slots);
-            let field =
-                |name: &String| (name.clone(), item.fields.get(name).cloned().unwrap_or_default());
-            differences(&item.fields, &expected).into_iter().map(field).collect()
-        });
-        all.min_by_key(Fields::len)
-    }
-
     /// Returns the inputs whose ids an item has, or else the one that its output copies.
     pub fn mentioned(&self, output: &Output, item: &Item) -> Vec<Work> {
         let mut works: Vec<_> = item.named.iter().map(|(work, _)| *work).collect();
@@ -400,7 +388,7 @@ impl Judge<'_> {
         let present =
             lower_words(item.fields.values().chain(item.headers.values()).map(String::as_str));
         let has = |needed: BTreeSet<String>| match alternative.content.is_empty() {
-            true => needed.is_subset(&present),
+            true => needed.is_subset(&present) && has_values(item, input, &needed),
             false => alternative.content.iter().all(|(name, pattern)| {
                 item.fields
                     .get(name)
@@ -491,8 +479,34 @@ impl Judge<'_> {
     }
 }
 
+/// True if an item has the values of an input that consist of the `needed` words. It may rename them or wrap them in a text. But
+/// a number keeps its sign and its fraction, and a field that is named like one of them counts only for that one.
+fn has_values(item: &Item, input: &Given, needed: &BTreeSet<String>) -> bool {
+    let is_numeric = |character: char| character.is_ascii_digit() || ".-".contains(character);
+    let number = |text: &str| text.trim_end_matches('.').parse::<f64>().ok();
+    let values = payload(&input.content)
+        .map(|field| (last_name(&field.name), &*field.value, lower_words([&*field.value])))
+        .filter(|(.., words)| !words.is_empty() && words.is_subset(needed));
+    let values = Vec::from_iter(values);
+    values.iter().all(|(name, value, words)| {
+        let places = item.fields.iter().chain(&item.headers).filter(|(place, text)| {
+            let place = last_name(place);
+            place == *name
+                || values.iter().all(|(other, ..)| *other != place)
+                || needed.is_subset(&lower_words([text.as_str()]))
+        });
+        let texts = places.map(|(_, text)| text.as_str());
+        match number(value).filter(|_| value.chars().all(is_numeric)) {
+            Some(own) => texts
+                .flat_map(|text| text.split(|character| !is_numeric(character)))
+                .any(|part| number(part) == Some(own)),
+            None => words.is_subset(&lower_words(texts)),
+        }
+    })
+}
+
 /// Returns the fields that an owed output must have for a record with these words.
-fn expected(destination: &Destination, owed: &Owed, slots: &Slots) -> Fields {
+pub(crate) fn expected(destination: &Destination, owed: &Owed, slots: &Slots) -> Fields {
     let content = &destination.templates[owed.template].content;
     owed.fields.clone().unwrap_or_else(|| template::instantiate(content, slots))
 }

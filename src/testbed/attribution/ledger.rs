@@ -9,7 +9,7 @@ use std::{
 
 use indexmap::IndexMap;
 use retrial_history::{
-    Change, Content, Delivery, Event, EventId, Field, NodeName, Output, RecordId,
+    Change, Content, Delivery, Event, EventId, Field, Medium, NodeName, Output, RecordId,
 };
 use retrial_plan::{ContractPlan, Irregularity};
 use retrial_types::{Offset, TopicPartition};
@@ -191,6 +191,12 @@ impl Write {
     /// undo it: `DELETE /me` removes another entry for each user.
     pub fn is_bare_removal(&self) -> bool {
         matches!(self.output.change, Change::Delete(_)) && !self.has_been_set
+    }
+
+    /// True if it adds something that stays unless it is removed.
+    pub fn is_lasting(&self) -> bool {
+        matches!(self.output.change, Change::Append | Change::Set(_))
+            && self.output.medium != Medium::Expiring
     }
 
     /// Returns what exists because of it.

@@ -23,6 +23,7 @@
 //! | `declared` | the hand-written entries, and the ids that programs declare |
 //! | `repeats` | recognizes a running total that has counted a redelivered record again |
 //! | `turns` | finds the record for which a wrong running total was written |
+//! | `intermediate` | the values that entries pass through in the serial run |
 //! | `unexpected` | accounts for the outputs that count for no record |
 //! | `totals` | compares the outputs that belong to no single record |
 //! | `questions` | finds the proposals on which a verdict depends |
@@ -31,6 +32,7 @@
 mod declared;
 mod fold;
 mod ids;
+mod intermediate;
 mod items;
 mod judge;
 mod ledger;

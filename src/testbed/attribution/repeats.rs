@@ -92,8 +92,8 @@ pub(crate) fn growth(
     all.collect::<Option<Vec<_>>>()?.into_iter().max()
 }
 
-/// True if adding at most `times` shares, which may recur, to one of the `starts` gives the goal. So it is if the sums are too many
-/// to rule out any.
+/// True if adding at most `times` shares, which may recur, to one of the `starts` gives the goal. False if the sums are too many
+/// to find it.
 pub(crate) fn is_reachable(
     starts: BTreeSet<i64>,
     shares: &BTreeSet<i64>,
@@ -104,13 +104,15 @@ pub(crate) fn is_reachable(
     for _ in 0..times {
         let next =
             newest.iter().flat_map(|sum| shares.iter().map(|share| sum.saturating_add(*share)));
-        newest = next.filter(|sum| seen.insert(*sum)).take(MAX_SUMS).collect();
+        let may_lead_there =
+            |sum: &i64| *sum == goal || shares.iter().any(|share| share.cmp(&0) == goal.cmp(sum));
+        newest =
+            next.filter(|sum| may_lead_there(sum) && seen.insert(*sum)).take(MAX_SUMS).collect();
         if seen.contains(&goal) || seen.len() > MAX_SUMS {
-            return true;
+            break;
         }
-        newest.retain(|sum| shares.iter().any(|share| share.cmp(&0) == goal.cmp(sum)));
     }
-    false
+    seen.contains(&goal)
 }
 
 /// True if the contract gives a field of an output different values.

@@ -22,7 +22,7 @@ use crate::{
     declared::Declared,
     ids::{Work, is_time},
     items::{Fields, MASKED, is_masked},
-    ledger::DELETED,
+    ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
     template::{self, Known, contrast, differences, quoted},
 };
@@ -37,6 +37,8 @@ pub struct Terms {
     pub(crate) destinations: BTreeMap<Arc<str>, Destination>,
     /// The destinations that each input reached, even if nothing of it stayed there.
     pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
+    /// The destinations from which the serial run removes all that it writes, such as an inbox or a table of locks.
+    emptied: BTreeSet<Arc<str>>,
     pub(crate) reads: BTreeSet<Arc<str>>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
@@ -63,6 +65,8 @@ pub(crate) struct Destination {
     pub owed: BTreeMap<Class, Vec<Owed>>,
     /// The outputs without an id, each with the input that caused it, where that is known. One that occurs once is owed too.
     pub unnamed: BTreeMap<Fields, Vec<Option<Class>>>,
+    /// The values that each field passes through, each with the inputs during which it was written.
+    pub intermediate: BTreeMap<String, BTreeMap<String, BTreeSet<Option<Work>>>>,
     /// Set if it is compared by its final state.
     pub entries: Option<Vec<Entry>>,
     /// See [`ContractPlan::merged`].
@@ -162,7 +166,10 @@ impl Terms {
                     differences.extend(destination.apply(plan, &setup.contract.ids, run).1);
                     let standing = destination.standing();
                     if !destination.templates.is_empty() {
+                        destination.keep_intermediate(run);
                         terms.destinations.insert(output.clone(), destination);
+                    } else if !destination.has_background {
+                        terms.emptied.insert(output.clone());
                     }
                     standing
                 }
@@ -415,6 +422,11 @@ impl Terms {
 
     pub(crate) fn required(&self) -> impl Iterator<Item = &Destination> {
         self.destinations.values().filter(|destination| destination.asked.is_none())
+    }
+
+    /// True if a write adds an entry where the serial run leaves none.
+    pub(crate) fn must_remove(&self, write: &Write) -> bool {
+        self.emptied.contains(&write.output.destination) && write.is_lasting()
     }
 
     /// Returns the required effects that such an input owes.

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap as HashMap;
 use crate::{
     declared::is_empty_batch,
     ids::Work,
-    items::{Fields, Item, MASKED},
+    items::{Fields, Item, MASKED, payload},
     judge::Judge,
     ledger::{DELETED, FinalLogs, Write},
     repeats::{Growth, is_reachable, repeated, sums},
@@ -39,6 +39,12 @@ pub(crate) struct Finding {
 impl Finding {
     fn new(deviation: Option<Deviation>, what: impl Into<String>, write: Option<EventId>) -> Self {
         Finding { deviation, what: what.into(), write, mask: Vec::new() }
+    }
+
+    /// A wrong value is a loss. Whether it also has some work twice cannot be known, so that is a question.
+    fn wrong(write: &Write, mask: Vec<String>) -> Self {
+        let what = format!("`{}` is wrong, and may repeat work", write.output.content);
+        Finding { mask, ..Finding::new(Some(Deviation::Excess), what, Some(write.event)) }
     }
 }
 
@@ -139,6 +145,7 @@ impl Totals<'_> {
             let surplus = |how| self.surplus(write, how);
             match leftover {
                 Leftover::Covered | Leftover::Unspecified => {}
+                Leftover::Wrong(fields) => findings.push(Finding::wrong(write, fields)),
                 Leftover::Repetition => findings.extend(surplus(Deviation::Excess)),
                 Leftover::Unexpected => findings.extend(surplus(Deviation::Unexpected)),
                 Leftover::Restated(mask) => {
@@ -281,6 +288,12 @@ impl Totals<'_> {
             let Some(beyond) = self.beyond(entry, &found) else {
                 let deviations = self.deviations(entry, &found).into_iter();
                 findings.extend(deviations.map(|how| finding(how, Vec::clone(&added))));
+                if let (Some((write, Some(value))), Some(goal)) = (found.last(), goal(entry))
+                    && entry.iter().all(|(_, older)| older.as_ref() != Some(value))
+                    && let names @ [_, ..] = &differences(value, goal)[..]
+                {
+                    findings.push(Finding::wrong(write, names.iter().copied().cloned().collect()));
+                }
                 continue;
             };
             let growths = beyond.iter().map(|name| self.growth(entry, &found, name, &excused));
@@ -418,12 +431,18 @@ impl Totals<'_> {
     ) -> Option<Growth> {
         let Totals { judge: judge @ Judge { ledger, .. }, destination, .. } = *self;
         let (actual, expected) = (last(found)?, goal(entry)?);
-        if self.has_free_content(found.last()?.0) {
+        if destination.asked.is_some() {
             return Some(Growth::Repeated);
         }
+        // A bad record may have added anything, and so may a bug.
+        let otherwise = found.last()?.0.follows_bad_record.then_some(Growth::Unexplained);
         let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
             let (has, needs) = (words(actual.get(name)?), words(expected.get(name)?));
-            return has.iter().all(|word| needs.contains(word)).then_some(Growth::Repeated);
+            return has
+                .iter()
+                .all(|word| needs.contains(word))
+                .then_some(Growth::Repeated)
+                .or(otherwise);
         };
         let works =
             BTreeSet::from_iter(entry.iter().filter_map(|(by, _)| judge.work(by.as_ref()?)));
@@ -434,15 +453,49 @@ impl Totals<'_> {
         if excess.unsigned_abs() > largest.saturating_mul(times as u64)
             || (works.len() > 1 && self.is_copied(entry, name))
         {
-            return None;
+            return otherwise;
         }
         let is_excused = |at: &usize| entry[*at].0.as_ref().is_some_and(|by| excused.contains(by));
         let starts = sums((0..entry.len()).filter(is_excused).map(|at| -share(entry, at, name)));
-        // An update for several records does not show the share of each.
-        let is_repeated = destination.is_merged
-            || destination.needs_whole_input()
-            || is_reachable(starts, &shares, times, excess);
+        // The sums of all shares may be too many, so those of the redeliveries come first.
+        let again = Vec::from_iter(entry.iter().enumerate().flat_map(|(at, (by, _))| {
+            let work = by.as_ref().and_then(|by| judge.work(by));
+            let receipts = work.map_or(0, |work| ledger.inputs[work].receipts.len());
+            vec![share(entry, at, name); receipts.saturating_sub(1)]
+        }));
+        let rest = again.iter().fold(excess, |rest, share| rest.saturating_sub(*share));
+        let is_repeated = rest == 0
+            || sums(again.into_iter()).contains(&excess)
+            || [shares]
+                .into_iter()
+                .chain(self.single_shares(name))
+                .any(|shares| is_reachable(starts.clone(), &shares, times, excess));
         Some(if is_repeated { Growth::Repeated } else { Growth::Unexplained })
+    }
+
+    /// An update for several records does not show the share of each. Returns what those of the redelivered ones may be: 1, as
+    /// in a count, or the numbers in one of their fields. All records together must be able to reach the totals that way.
+    fn single_shares(&self, name: &str) -> Vec<BTreeSet<i64>> {
+        let Totals { judge: Judge { ledger, terms, .. }, destination, .. } = *self;
+        if !destination.is_merged && !destination.needs_whole_input() {
+            return Vec::new();
+        }
+        let entries = destination.entries.iter().flatten();
+        let total: f64 = entries.filter_map(|entry| number(goal(entry)?, name)).sum();
+        let is_enough = |value: f64| value.abs() * terms.setup.owed.len() as f64 >= total.abs();
+        let mut columns = BTreeMap::from([("", vec![(1.0, true)])]);
+        for input in &ledger.inputs {
+            for field in payload(&input.content) {
+                let value = field.value.parse().ok().map(|value| (value, input.receipts.len() > 1));
+                columns.entry(&field.name).or_default().extend(value);
+            }
+        }
+        columns.retain(|_, column| column.iter().any(|(value, _)| is_enough(*value)));
+        let shares = columns.into_values().map(|column| {
+            let redelivered = column.into_iter().filter(|(_, is_redelivered)| *is_redelivered);
+            redelivered.map(|(value, _)| increment(0.0, value)).collect()
+        });
+        shares.collect()
     }
 
     /// Says how any other final value of an entry is wrong.

@@ -1,27 +1,31 @@
 //! Accounts for what is left at the end, and counts for no record (after Jepsen's `set` checker).
 //!
 //! At a destination that the contract describes, it is a violation. Elsewhere it may be an alert as well as a refund, so it is a
-//! question. The same goes for what a record leaves that was diverted, because no serial run shows that path.
+//! question. The same goes for what a record leaves that was diverted, because no serial run shows that path, and for a value
+//! that was there only for a while, because nothing shows whether it was read.
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
-use retrial_history::{Deviation, Medium, Standing};
+use retrial_history::{Deviation, Field, Medium, Standing};
 use retrial_plan::Untested;
 
 use crate::{
     ids::Work,
-    items::{Fields, Item},
+    items::{Item, payload},
     judge::Judge,
     ledger::{DELETED, FinalLogs, Write},
     repeats::repeated,
     serial::Class,
+    template::is_null,
     terms::Destination,
 };
 
 /// What an item is that has the id of a record, and counts for none.
 pub(crate) enum Leftover {
-    /// The verdicts need nothing further: its record is lost, or nothing is specified for that.
+    /// The verdicts need nothing further: it is permitted, or nothing is specified for its record.
     Covered,
+    /// It has other values in these fields, and its record is lost. They may contain work twice, as a wrong total can.
+    Wrong(Vec<String>),
     /// Work that was done or begun a second time.
     Repetition,
     /// A second output whose record may have met a later state, which shows in these fields.
@@ -73,20 +77,28 @@ impl<'r> Remains<'r> {
     pub fn leftovers(&self, destination: &Destination) -> Vec<(&'r Write, Leftover)> {
         let (judge @ Judge { terms, ledger, .. }, mut all) = (self.judge, Vec::new());
         let effects = LazyCell::new(|| self.effects());
-        let intermediate = LazyCell::new(|| self.intermediate(destination));
         let classify = |write: &Write, item: &Item, work: Work| {
             let (class, has) = (judge.class(work), |effect| effects.contains(&(work, effect)));
             if self.is_bad(work) || !terms.reached.contains_key(&class) {
                 return Leftover::Covered;
             }
-            let difference = judge.difference(destination, item, work);
+            let owes = !destination.effects(&class).is_empty();
+            let difference =
+                owes.then(|| destination.difference(item, Some((&class, &ledger.inputs[work]))));
+            let is_permitted = judge.is_permitted(&write.output, item, work);
             // Some of the records in a running total may have been redelivered only after the write.
-            let is_known = judge.is_permitted(&write.output, item, work)
-                || difference.as_ref().is_some_and(|fields| intermediate.contains(fields))
+            let is_known = is_permitted
+                || difference.as_ref().is_some_and(|fields| destination.is_intermediate(fields))
                 || repeated(&ledger.inputs, |work| judge.class(work), destination, item).is_some();
             if !destination.effects(&class).all(has) {
                 let is_lost = self.is_owed(&class) && !has(terms.alternative());
-                return if is_lost || is_known { Leftover::Covered } else { Leftover::Unspecified };
+                return match difference.filter(|fields| !fields.is_empty()) {
+                    Some(fields) if is_lost && !is_permitted => {
+                        Leftover::Wrong(fields.into_keys().collect())
+                    }
+                    _ if is_known => Leftover::Covered,
+                    _ => Leftover::Unspecified,
+                };
             }
             let is_restated = item.is_expected
                 && ledger.inputs[work].receipts.len() > 1
@@ -107,16 +119,61 @@ impl<'r> Remains<'r> {
         all
     }
 
-    /// Returns how entries have differed on their way to the right value, like a row that is pending. A kill can leave one so.
-    fn intermediate(&self, destination: &Destination) -> BTreeSet<Fields> {
-        let entries = self.judge.ledger.entries(&destination.name);
-        let early = entries.iter().flat_map(|writes| {
-            &writes[..writes.iter().position(|write| write.unmatched.is_empty()).unwrap_or(0)]
-        });
-        let items = early.flat_map(|write| &write.unmatched);
-        items
-            .filter_map(|item| self.judge.difference(destination, item, item.named.first()?.0))
-            .collect()
+    /// Returns the writes that a later one has replaced, and whose values no entry passes through in the serial run.
+    fn overwritten(&self, destination: &'r Destination) -> impl Iterator<Item = &'r Write> {
+        let judge @ Judge { ledger, plan, .. } = self.judge;
+        // Topics are read in any order, so the parts of an entry may arrive in another one than in the serial run.
+        let is_join = plan.groups.get(self.of).is_some_and(|group| plan.inputs_of(group).len() > 1);
+        let is_known = move |write: &Write, item: &Item| {
+            let work = item.named.first().map(|(work, _)| *work);
+            let is_excused = match work {
+                Some(work) => self.is_bad(work) || judge.is_permitted(&write.output, item, work),
+                None => destination.has_background || self.quotes_bad_record(write),
+            };
+            let class = work.map(|work| judge.class(work));
+            let input = class.as_ref().zip(work.map(|work| &ledger.inputs[work]));
+            let mut difference = destination.difference(item, input);
+            difference.retain(|_, value| !(is_join && is_null(value)));
+            is_excused || destination.is_intermediate(&difference)
+        };
+        ledger.writes_to(&destination.name).filter(move |write| {
+            let by = &write.output.by;
+            // The serial run has only its own writes.
+            let is_own = || match plan.groups.get(self.of) {
+                Some(group) => group.members.iter().any(|member| **member == **by),
+                None => !plan.has_sink_at(by) && !self.is_delegated(write),
+            };
+            let items =
+                || write.items(&ledger.ids, destination.entries.is_some(), &destination.mask);
+            write.next.is_some()
+                && !(write.unmatched.is_empty() && write.assumptions.is_empty())
+                && !write.is_bare_removal()
+                && write.copies(self.logs) > 0
+                && is_own()
+                && !items().iter().all(|item| is_known(write, item))
+        })
+    }
+
+    /// True if another contract covers a write. A caller has the writes of all programs.
+    fn is_delegated(&self, write: &Write) -> bool {
+        let plan = self.judge.plan;
+        plan.group_of(&write.output.by)
+            .is_some_and(|(group, _)| group != self.of && plan.has_contract(group))
+    }
+
+    /// True if a write in the round of a bad input has the key or the whole value of one. Its time alone does not show that it
+    /// is for that input.
+    fn quotes_bad_record(&self, write: &Write) -> bool {
+        let (inputs, written) = (&self.judge.ledger.inputs, &write.output.content.fields);
+        let is_quoted = |field: &Field| written.iter().any(|own| own.value.contains(&*field.value));
+        let are_quoted = |fields: Vec<&Field>| {
+            fields.iter().any(|field| !field.value.is_empty()) && fields.into_iter().all(is_quoted)
+        };
+        let mut bad = (0..inputs.len()).filter(|work| self.is_bad(*work)).map(|work| &inputs[work]);
+        write.follows_bad_record
+            && bad.any(|input| {
+                are_quoted(input.key().collect()) || are_quoted(payload(&input.content).collect())
+            })
     }
 
     /// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.
@@ -125,56 +182,70 @@ impl<'r> Remains<'r> {
         let compared = terms.destinations.values().filter(|own| own.entries.is_none());
         let leftovers = compared.flat_map(|destination| {
             self.leftovers(destination).into_iter().filter_map(|(write, leftover)| match leftover {
-                Leftover::Covered | Leftover::Repetition => None,
+                Leftover::Covered | Leftover::Wrong(_) | Leftover::Repetition => None,
                 Leftover::Unspecified => Some(write),
                 _ => destination.asked.is_some().then_some(write),
             })
         });
+        // Where updates are merged, the serial run has only some of the values.
+        let unmerged =
+            terms.destinations.values().filter(|own| !own.is_merged && !own.needs_whole_input());
+        let overwritten = unmerged.flat_map(|destination| self.overwritten(destination));
         let others = self.writes().filter(|write| {
             let topic = write.output.destination.strip_prefix("topic ");
             !topic.is_some_and(&reads) && self.is_uncompared(write)
         });
-        let all = leftovers.chain(others);
+        let all = leftovers.chain(overwritten).chain(others);
         all.filter(|write| !is_waived(self.judge, &write.output.destination)).collect()
     }
 
     /// True if no entry of the contract and no comparison covers a write.
     fn is_uncompared(&self, write: &Write) -> bool {
-        let (Judge { terms, ledger, plan, .. }, output) = (self.judge, &write.output);
+        let (Judge { terms, ledger, .. }, output) = (self.judge, &write.output);
         let name = &output.destination;
-        // A caller has the writes of all programs.
-        let is_delegated = plan
-            .group_of(&output.by)
-            .is_some_and(|(group, _)| group != self.of && plan.has_contract(group));
         if !terms.has_serial_run
-            || is_delegated
+            || self.is_delegated(write)
             || matches!(output.medium, Medium::Printed | Medium::View)
             || terms.declared.iter().any(|entry| entry.is_match(output))
         {
             return false;
         }
         // Without an id, it may be for the bad record, or be the program's own state, like a checkpoint or a lease.
-        let needs_id =
-            write.follows_bad_record || matches!(output.medium, Medium::File | Medium::Expiring);
+        let needs_id = self.quotes_bad_record(write)
+            || matches!(output.medium, Medium::File | Medium::Expiring);
         if let Some(destination) = terms.destinations.get(name) {
             // Totals leave out the removal of an entry that is older than the trial.
             let is_left_out = |item: &Item| item.named.is_empty() || destination.entries.is_some();
-            return write.is_bare_removal()
+            let is_new_removal = write.is_bare_removal()
                 && write.unmatched.iter().any(is_left_out)
-                && !(needs_id || destination.has_background || destination.is_merged)
+                && !destination.is_merged
                 && destination.templates.iter().all(|cause| !cause.content.contains_key(DELETED));
+            // In the round of a bad record, they compare only the number of further writes.
+            let is_new = |item: &Item| match &destination.entries {
+                Some(_) if item.is_expected && write.previous.is_some() => false,
+                Some(entries) => {
+                    let mut values = entries.iter().flatten().flat_map(|(_, value)| value);
+                    values.all(|value| *value != item.fields)
+                }
+                None => !destination.unnamed.contains_key(&item.fields),
+            };
+            let is_only_counted = write.follows_bad_record
+                && !write.is_bare_removal()
+                && write.unmatched.iter().any(|item| item.named.is_empty() && is_new(item));
+            return (is_new_removal || is_only_counted)
+                && !(needs_id || destination.has_background);
         }
         let standing = terms.setup.select(Some(name)).next().map(|known| &known.standing);
         let is_covered = |item: &Item, work: Work| {
-            // A kill can leave an entry that the serial run has removed again, such as a lock.
+            // Where the serial run leaves nothing, neither does a removal or an entry that expires.
             let reached = terms.reached.get(&self.judge.class(work));
             self.is_bad(work)
                 || write.credits.iter().any(|credit| credit.work == work)
                 || self.judge.is_permitted(output, item, work)
-                || reached.is_some_and(|all| output.change.key().is_some() && all.contains(name))
+                || reached.is_some_and(|all| !write.is_lasting() && all.contains(name))
         };
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
-            [] => standing.is_none() && !needs_id,
+            [] => (standing.is_none() || terms.must_remove(write)) && !needs_id,
             works => works.iter().any(|work| !is_covered(item, *work)),
         };
         !matches!(standing, Some(Standing::NotJudged(_)))

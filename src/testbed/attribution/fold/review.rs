@@ -36,9 +36,14 @@ impl Subject {
         all.collect()
     }
 
-    /// True if a complete input lacks an output whose waiver is proposed.
+    /// True if a complete input lacks an output whose waiver is proposed, or an entry its removal.
     pub(super) fn lacks_asked(&self, logs: &dyn FinalLogs) -> bool {
-        if self.terms.required().count() == self.terms.destinations.len() {
+        let mut left = self.ledger.writes.iter().filter(|write| write.next.is_none());
+        if left
+            .any(|write| self.terms.must_remove(write) && propose::looks_like_work(&write.output))
+        {
+            return true;
+        } else if self.terms.required().count() == self.terms.destinations.len() {
             return false;
         }
         let judge = &self.judge();

@@ -157,7 +157,7 @@ impl Attribution {
             .collect()
     }
 
-    /// True if an output whose waiver is proposed is missing so far. No checker waits for it.
+    /// True if an output whose waiver is proposed is missing so far, or the removal of an entry. No checker waits for it.
     pub fn lacks_asked(&self, logs: &dyn FinalLogs) -> bool {
         self.subjects.iter().any(|subject| subject.lacks_asked(logs))
     }

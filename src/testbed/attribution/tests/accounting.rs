@@ -1,8 +1,10 @@
 //! Everything is accounted for: an output is owed, an equal repetition, permitted, or else it ends the pass.
 
 use proptest::{prelude::*, sample::select};
+use retrial_plan::Guarantee;
 
 use super::*;
+use crate::repeats::is_reachable;
 
 const ALL: &[u64] = &[0, 1, 2, 3];
 
@@ -73,6 +75,112 @@ proptest! {
         let verdict = judge(sum, ALL, &last);
         prop_assert_eq!(passes(&verdict), shares < 3 && rest == 0, "{}", verdict);
     }
+
+    #[test]
+    fn a_wrong_value_in_place_of_the_right_one_does_not_keep_at_most_once(
+        (sink, wrong, times) in (select(&SINKS[..5]), wrong(), 1..3_usize),
+    ) {
+        let program = |record, _| write(sink, RIGHT, record);
+        let terms = Arc::new(terms(&proposal(&plan(""), program).contract, program));
+        let rest = format!("3; {}", write(sink, &wrong, 3)).repeat(times);
+        let events = fold(&plan(""), Some(&terms), &(steps(program, &ALL[..3], 0) + &rest));
+        let is_reported = |kind: &Deviation| events.iter().any(|event| match event {
+            ProgramEvent::Deviated { how, .. } => how == kind,
+            ProgramEvent::Asked(question) => question.concerns(*kind, None),
+            // Under a proposed mask it counts as the right one, so a repetition shows.
+            ProgramEvent::Observed { of, .. } => of.offset.0 == 3 && wrong.contains("attempt"),
+            _ => false,
+        });
+        prop_assert!(Deviation::violating(Guarantee::EffectAtMostOnce).iter().any(is_reported));
+    }
+
+    #[test]
+    fn the_right_value_excuses_no_wrong_one_before_it(
+        sink in select(&["POST/#", "table/#", "topic~bills/#"][..]),
+        wrong in prop::option::weighted(0.8, wrong()),
+        (before, has_draft) in (select(&["", "fault"][..]), any::<bool>()),
+    ) {
+        let program = |record, now| {
+            let draft = write(sink, &format!("{RIGHT} state=new since={now}"), record);
+            draft.repeat(has_draft.into()) + &write(sink, RIGHT, record)
+        };
+        let early = write(sink, wrong.as_deref().unwrap_or(RIGHT), 3);
+        let rest = format!("{before}; 3; {early} {}", program(3, 900));
+        let verdict = judge_with("", program, &ALL[..3], &rest);
+        prop_assert_eq!(passes(&verdict), wrong.is_none(), "{}", verdict);
+    }
+
+    #[test]
+    fn an_entry_that_the_serial_run_removes_may_remain_only_with_a_waiver(
+        (content, is_waived) in (prop_oneof![Just(RIGHT.to_owned()), wrong()], any::<bool>()),
+    ) {
+        let program = |record, _| write("inbox/#", &format!("{RIGHT}; POST {RIGHT}; inbox/#"), record);
+        let lines = if is_waived { "waive.'further writes to inbox' = 'a job removes them'" } else { "" };
+        let verdict = judge_with(lines, program, ALL, &write("fault; 3; inbox/#", &content, 3));
+        prop_assert_eq!(passes(&verdict), is_waived, "{}", verdict);
+    }
+
+    #[test]
+    fn a_malformed_record_excuses_only_what_quotes_it(
+        (sink, other) in (select(&SINKS[..5]), prop::option::of(select(OTHERS))),
+        wrong in prop::option::weighted(0.7, select(&["payment=pay-77", "id=null sku=lamp amount=25"][..])),
+    ) {
+        let further = write(other.unwrap_or(sink), wrong.unwrap_or("error=cannot~parse~malformed"), 4);
+        let program = |record, _| write(sink, RIGHT, record);
+        let verdict = judge_with("", program, ALL, &format!("4 malformed; {further}"));
+        prop_assert_eq!(passes(&verdict), wrong.is_none(), "{}", verdict);
+    }
+
+    #[test]
+    fn a_merged_total_passes_only_with_whole_shares_too(rest in prop_oneof![Just(0), 1..25_u64]) {
+        let update = |key, sum| format!("topic~billing-store-changelog/{key} key=key-{key} value={sum}");
+        let program = |record, _| update(record % 2, 25 + 25 * (record / 2));
+        let verdict = judge_with("", program, ALL, &format!("3; {}", update(1, 75 + rest)));
+        prop_assert_eq!(passes(&verdict), rest == 0, "{}", verdict);
+    }
+
+    #[test]
+    fn no_number_of_even_shares_explains_an_odd_excess(
+        halves in prop::collection::btree_set(1..1_000_000_i64, 1..40),
+        half in 0..10_000_000_i64,
+    ) {
+        let shares = halves.iter().map(|half| 2 * half).collect();
+        prop_assert!(!is_reachable([0].into(), &shares, 40, 2 * half + 1));
+    }
+
+    #[test]
+    fn a_dead_letter_has_each_value_in_its_own_field(
+        values in Just(["order-3", "#", "lamp"]).prop_shuffle(),
+        number in select(&["3", "-3", "3.5", "0.3"][..]),
+    ) {
+        let [id, n, sku] = values.map(|value| value.replace('#', number));
+        let letter = format!("3; fault; dlq id={id} n={n} sku={sku}");
+        let verdict = judge_with(PERMITS_DLQ, CHARGE, &ALL[..3], &letter);
+        prop_assert_eq!(passes(&verdict), letter == DEAD_LETTER, "{}", verdict);
+    }
+}
+
+#[test]
+fn a_total_may_pass_through_any_number_but_no_other_name() {
+    for (early, expected) in [("name=revenue sum=60", true), ("name=refunds sum=75", false)] {
+        let rest = format!("3; table/0 {early}; table/0 name=revenue sum=100");
+        assert_eq!(passes(&judge(sum, &ALL[..3], &rest)), expected, "{early}");
+    }
+}
+
+#[test]
+fn a_dead_letter_may_rename_its_fields_or_wrap_them() {
+    for fields in ["order=order-3 count=3.0 item=lamp", "id=77 text={id:order-3,n:3,sku:lamp}"] {
+        let letter = format!("3; fault; dlq {fields}");
+        assert_eq!(judge_with(PERMITS_DLQ, CHARGE, &ALL[..3], &letter), "", "{fields}");
+    }
+}
+
+#[test]
+fn a_record_has_its_own_share_of_a_count_that_is_flushed_for_several() {
+    let update = |count| format!("topic~billing-store-changelog/0 key=all value={count}");
+    let program = |_, now| update(now % 100 + 1).repeat(now as usize % 2);
+    assert_eq!(judge_with("", program, ALL, &format!("3; {}", update(5))), "Excess");
 }
 
 #[test]
@@ -93,18 +201,18 @@ fn a_refund_is_shown_with_its_content_until_the_contract_waives_it() {
 fn what_a_correct_program_leaves_after_a_fault_is_expected() {
     let program: Program = |record, _| {
         let steps =
-            "locks/# id=order-#; table/# id=order-# state=new; table/# id=order-# state=paid";
-        write(steps, "; locks/#", record)
+            "cache/# id=order-#; table/# id=order-# state=new; table/# id=order-# state=paid";
+        write(steps, "; cache/#", record)
     };
     for (rest, expected) in [
         ("3; table/9 id=order-3 state=new", "Excess"),
-        ("3; locks/3 id=order-3", ""),
+        ("3; cache/3 id=order-3", ""),
         ("GET id=order-3; log line=retrying~order-3", ""),
-        ("4 malformed; topic~dlq value=garbage", ""),
+        ("4 malformed; topic~dlq value=malformed", ""),
     ] {
         assert_eq!(judge(program, ALL, &format!("fault; {rest}")), expected, "{rest}");
     }
-    assert!(!passes(&judge(program, ALL, "4 malformed; calm; topic~dlq value=garbage")));
+    assert!(!passes(&judge(program, ALL, "4 malformed; calm; topic~dlq value=malformed")));
 }
 
 #[test]

@@ -9,8 +9,8 @@ mod state;
 use std::{collections::BTreeMap, sync::Arc};
 
 use retrial_history::{
-    Breach, Change, Content, Delivery, EffectMatch, History, Input, Medium, Outcome, Output,
-    ProgramEvent, RecordId, Source, Standing, TrialEvent,
+    Breach, Change, Content, Delivery, Deviation, EffectMatch, History, Input, Medium, Outcome,
+    Output, ProgramEvent, RecordId, Source, Standing, TrialEvent,
 };
 use retrial_plan::{ContractPlan, EventName, Irregularity, Plan};
 use retrial_scenario::{Scenario, contracts};
@@ -230,6 +230,8 @@ fn judge_with(
                 *counts.entry((of.offset.0 as u64, effect)).or_default() -= 1
             }
             ProgramEvent::Deviated { how, .. } => found.push(format!("{how:?}")),
+            // It accompanies each loss by a wrong value, as `accounting` tests.
+            ProgramEvent::Asked(question) if question.what.contains("may repeat work") => {}
             ProgramEvent::Asked(question) => found.push(question.answer.clone()),
             ProgramEvent::Uncertain { .. } => found.push("unknown".into()),
             _ => {}
@@ -577,7 +579,8 @@ fn an_alternative_counts_only_with_its_content_and_in_the_round_of_a_fault() {
     }
     let inbox: Program =
         |i, _| format!("inbox/{i} id=order-{i} n={i} sku=lamp; POST id=order-{i}; inbox/{i}");
-    assert_eq!(judge(inbox, &[0, 1, 2], "fault; 3; inbox/3 id=order-3 n=3 sku=lamp"), "lost 3");
+    let verdict = judge(inbox, &[0, 1, 2], "fault; 3; inbox/3 id=order-3 n=3 sku=lamp");
+    assert_eq!(verdict, unexpected("inbox"));
 }
 
 #[test]
