@@ -4,8 +4,8 @@
 
 use std::{io::Write as _, ops::RangeInclusive, sync::LazyLock};
 
-use retrial_campaign::campaigns;
-use retrial_hunt::Summary;
+use retrial_search::Summary;
+use retrial_search::campaign::campaigns;
 
 use crate::hunt::{assert_no_anomaly, assert_not_vacuous, campaign, sweep};
 use crate::seeds::seeds;

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use retrial_campaign::{Campaign, DELIVERY, QUEUES, REPLICATION, entries};
-use retrial_checker::{Checker, Trial, Verdict};
 use retrial_plan::{Cause, Guarantee, Plan};
+use retrial_search::campaign::{Campaign, DELIVERY, QUEUES, REPLICATION, entries};
 use retrial_trial::{Job, sweep};
+use retrial_verdicts::{Checker, Trial, Verdict};
 
 /// Number of trials of each campaign.
 const TRIALS: u64 = 25;

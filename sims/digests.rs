@@ -7,7 +7,7 @@
 //! cargo insta test --accept --test sims -- digests
 //! ```
 
-use retrial_campaign::DELIVERY;
+use retrial_search::campaign::DELIVERY;
 use retrial_trial::run_trial;
 
 use crate::standard;

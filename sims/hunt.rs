@@ -2,9 +2,9 @@
 
 use std::{io::Write, ops::ControlFlow, ops::RangeInclusive};
 
-use retrial_campaign::{Campaign, campaigns};
-use retrial_hunt::{FoundAnomaly, Hunt, SearchSpace, Shard, Summary, shrink};
 use retrial_scenario::to_toml;
+use retrial_search::campaign::{Campaign, campaigns};
+use retrial_search::{FoundAnomaly, Hunt, SearchSpace, Shard, Summary, shrink};
 
 /// Largest acceptable fraction of unknown verdicts per guarantee. Some are inevitable: a generated plan may leave a
 /// producer or a group with nothing to do.
@@ -101,9 +101,9 @@ pub fn assert_not_vacuous(campaign: &Campaign, summary: &Summary) {
 mod tests {
     use std::collections::BTreeSet;
 
-    use retrial_campaign::{DELIVERY, general_campaigns};
     use retrial_plan::Guarantee;
     use retrial_scenario::Scenario;
+    use retrial_search::campaign::{DELIVERY, general_campaigns};
 
     use super::*;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use retrial_campaign::campaigns;
 use retrial_config::{Side, Support, find, rows};
 use retrial_plan::{Action, ConfigMap, Plan};
+use retrial_search::campaign::campaigns;
 
 /// Number of plans to generate per campaign.
 const PLANS: u64 = 60;

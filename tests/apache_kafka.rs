@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use retrial_checker::{Trial, TrialEnd};
+use retrial_host::Release;
 use retrial_report::{Tally, difference};
 use retrial_scenario::Scenario;
-use retrial_trial::{Release, run_trial};
+use retrial_trial::run_trial;
+use retrial_verdicts::{Trial, TrialEnd};
 
 use crate::clients::environment::require;
 

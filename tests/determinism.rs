@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-use retrial_campaign::DELIVERY;
-use retrial_checker::Trial;
 use retrial_history::BrokerEvent;
 use retrial_report::difference;
+use retrial_search::campaign::DELIVERY;
 use retrial_trial::{Job, run_trial, sweep};
+use retrial_verdicts::Trial;
 
 fn jobs(seeds: std::ops::Range<u64>) -> Vec<Job> {
     seeds.map(|seed| Job { plan: DELIVERY.plan(seed), variant: None, seed }).collect()

@@ -2,10 +2,10 @@
 
 use std::{fs, path::Path, process::Command, time::Duration};
 
-use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{ProgramEvent, TrialEvent};
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial;
+use retrial_verdicts::{Trial, TrialEnd};
 
 use crate::clients::environment::python;
 

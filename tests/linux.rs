@@ -1,5 +1,5 @@
 //! Ordinary Linux software runs unmodified in virtual time, and its run does not depend on the host.
-//! `sims/linux` has the larger suites.
+//! `benches/linux` has the larger suites.
 
 use std::{
     env,

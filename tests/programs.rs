@@ -10,11 +10,11 @@ use std::{
     time::Duration,
 };
 
-use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{ClientEvent, ClusterEvent, EventKind, PROGRAM_FAILED, ProgramEvent};
 use retrial_report::difference;
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial;
+use retrial_verdicts::{Trial, TrialEnd};
 
 use crate::clients::environment::{self, require};
 

@@ -1,4 +1,4 @@
-//! Samples of the benchmarks in `sims/truth`: Retrial's verdicts agree with the ledgers that real programs keep, and
+//! Samples of the benchmarks in `benches/truth`: Retrial's verdicts agree with the ledgers that real programs keep, and
 //! `retrial check` finds their bugs.
 
 use std::{path::Path, process::Command};
@@ -8,7 +8,7 @@ use crate::clients::environment::{require, run};
 /// Returns the command that runs a benchmark in a working directory.
 fn benchmark(script: &str, work: &Path) -> Command {
     let mut command = Command::new("python3");
-    command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("sims/truth").join(script));
+    command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/truth").join(script));
     command.arg("--work").arg(work);
     command
 }

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{LazyLock, Mutex};
 
-use retrial_checker::{Checker, Trial, Verdict};
 use retrial_history::{ClientEvent, Event, EventKind, History, ProgramEvent, Retention};
 use retrial_plan::{Guarantee, Subject};
 use retrial_report::{Origin, write_trace};
 use retrial_scenario::Scenario;
 use retrial_trial::{run_trial, sweep};
+use retrial_verdicts::{Checker, Trial, Verdict};
 
 use crate::seeds::seeds;
 use second_opinion::Trace;

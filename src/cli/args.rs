@@ -4,14 +4,14 @@ use std::{num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, str::FromStr};
 
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
-use retrial_check::{Fault, Semantics};
-use retrial_hunt::Shard;
 use retrial_plan::{Controllers, Level, Span};
 use retrial_report::Moment;
+use retrial_search::Shard;
 
 use super::address::{Advertise, Listen, Only};
 use super::help::{sections, with_grouped_commands};
 use super::lessons;
+use super::programs::{Fault, Request, Response, Selection, Semantics};
 
 /// Deterministic simulation testing for Kafka and its clients
 ///
@@ -139,7 +139,7 @@ pub(super) struct Check {
 
     /// A sample request, for a web service that produces: 'POST http://localhost:8000/orders {"id": "order-1"}'
     #[arg(long, value_name = "REQUEST", conflicts_with_all = ["records", "value", "topic"], help_heading = INPUT)]
-    pub request: Option<retrial_check::Request>,
+    pub request: Option<Request>,
 
     /// A header of that request
     #[arg(long, value_name = "NAME:VALUE", requires = "request", value_parser = header, help_heading = INPUT)]
@@ -147,7 +147,7 @@ pub(super) struct Check {
 
     /// Set what an HTTP service responds: http://payments=201, or 'GET http://crm/users/{id}=200 {"name": "Ada"}'
     #[arg(long, value_name = "URL=RESPONSE", help_heading = SURROUNDINGS)]
-    pub respond: Vec<retrial_check::Response>,
+    pub respond: Vec<Response>,
 
     /// A shell command that prepares the data once for all trials, such as "python manage.py migrate"
     #[arg(long, value_name = "COMMAND", help_heading = SURROUNDINGS)]
@@ -163,7 +163,7 @@ pub(super) struct Check {
 
     /// The program's service in that file [default: the one that is built from the current directory]. Without PROGRAM, each of the services to check together [default: all that --compose builds]
     #[arg(long, value_name = "NAME[=COMMAND]", help_heading = SURROUNDINGS)]
-    pub service: Vec<retrial_check::Selection>,
+    pub service: Vec<Selection>,
 
     /// Read environment variables of the program from this file
     #[arg(long, value_name = "FILE", help_heading = SURROUNDINGS)]

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use retrial_report::Origin;
-use retrial_viewer::{Catalogue, Entry, Link, contents};
+use retrial_report::viewer::{Catalogue, Entry, Link, contents};
 
 use super::page::{RecordedRun, page, run_all};
 use super::scenarios::{self, Loaded};

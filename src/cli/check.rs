@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
+use retrial_check::locate::locate;
 use retrial_check::{
     CheckError, Discovered, Fault, Options, Outcome, Program, Progress, Sample, describe, discover,
 };
@@ -15,11 +16,10 @@ use retrial_env::Lock;
 use retrial_harness::report::{
     CheckReport, Conclusion, Finding, Location, Severity, Shard, Status,
 };
-use retrial_locate::locate;
 use retrial_plan::{Plan, TextTemplate};
+use retrial_report::viewer::check_page;
 use retrial_report::{Tone, fit, quoted};
 use retrial_scenario::{Acceptance, Scenario, to_toml, toml_key};
-use retrial_viewer::check_page;
 use tokio::signal::unix::SignalKind;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -139,10 +139,10 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
 
 /// Describes the shard that runs here; `None` if the check is not split. `scenario` has references in place of secrets.
 fn shard(scenario: &str, seed: u64, options: &Options) -> Option<Shard> {
-    let retrial_hunt::Shard { index, count } =
+    let retrial_search::Shard { index, count } =
         Some(options.shard).filter(|shard| shard.count > 1)?;
     let shared =
-        Options { shard: retrial_hunt::Shard { index: 0, count }, threads: 1, ..options.clone() };
+        Options { shard: retrial_search::Shard { index: 0, count }, threads: 1, ..options.clone() };
     let hash =
         xxh3_64(format!("{} {seed} {shared:?} {scenario}", env!("CARGO_PKG_VERSION")).as_bytes());
     Some(Shard { index, count, check: format!("{hash:016x}"), reference: None })

@@ -9,10 +9,10 @@ use std::{
 
 use anyhow::{Context, bail};
 use retrial_env::Lock;
-use retrial_hunt::SearchSpace;
 use retrial_plan::Plan;
 use retrial_report::{BASE, Disagreement, Notices, Scope, disagreements};
 use retrial_scenario::to_toml;
+use retrial_search::SearchSpace;
 use retrial_trial::{Job, run_trial};
 use retrial_types::SortedMap;
 

@@ -91,7 +91,7 @@ impl Consent {
             );
         }
         if plan.has_programs() || plan.run.apache_kafka.is_some() {
-            retrial_trial::check_host()?;
+            super::programs::check_host()?;
         }
         Ok(())
     }

@@ -10,8 +10,8 @@ use super::consent::Consent;
 use super::streams::{Destination, Streams};
 use super::variables::Given;
 use super::{
-    book, check, compare, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay,
-    run, separator, serve, shrink,
+    book, compare, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay, run,
+    separator, serve, shrink,
 };
 
 /// Runs the program with the process's arguments and standard streams. `version` is the text of `--version`.
@@ -39,6 +39,7 @@ fn dispatch<A: Into<OsString> + Clone>(
     version: &'static str,
     mut streams: Streams,
 ) -> Exit {
+    super::programs::install();
     let words: Vec<OsString> = args.into_iter().map(Into::into).collect();
     if let Err(error) = separator::require(&words) {
         return report_error(&error, &mut streams);
@@ -53,7 +54,7 @@ fn dispatch<A: Into<OsString> + Clone>(
         streams.charset = Charset::Ascii;
     }
     if args.unconfined {
-        retrial_trial::allow_unconfined();
+        super::programs::allow_unconfined();
     }
     streams.consent = match Given::take(&mut args) {
         Ok(given) => Consent::of(&command, &args, given),
@@ -62,12 +63,15 @@ fn dispatch<A: Into<OsString> + Clone>(
     // These start programs before they have a plan.
     let discovers = matches!(&args.subcommand, Subcommands::Check(check) if check.discovers());
     if (discovers || streams.consent.simulates_apache_kafka())
-        && let Err(error) = retrial_trial::check_host()
+        && let Err(error) = super::programs::check_host()
     {
-        return report_error(&error.into(), &mut streams);
+        return report_error(&error, &mut streams);
     }
     let ended = match &args.subcommand {
-        Subcommands::Check(check) => check::check(check, &mut streams),
+        #[cfg(feature = "programs")]
+        Subcommands::Check(check) => super::check::check(check, &mut streams),
+        #[cfg(not(feature = "programs"))]
+        Subcommands::Check(_) => super::programs::check_host().map(|()| Exit::BadInput),
         Subcommands::Run(run) => run::run(run, &mut streams),
         Subcommands::Hunt(hunt) => hunt::hunt(hunt, &mut streams),
         Subcommands::Shrink(shrink) => shrink::shrink(shrink, &mut streams),

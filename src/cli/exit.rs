@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use retrial_checker::{Trial, TrialEnd};
 use retrial_report::{Tally, as_expected};
+use retrial_verdicts::{Trial, TrialEnd};
 
 /// The exit code of a command. If several apply, the most severe wins: see [`Exit::worst`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,8 +1,8 @@
 //! `retrial explain` and `retrial schema`: documentation of the names in scenario files and reports.
 
-use retrial_campaign::{campaigns, entries};
 use retrial_report::{fit, lines_schema};
 use retrial_scenario::{self as scenario, Explanation};
+use retrial_search::campaign::{campaigns, entries};
 
 use super::args::{Explain, Schema};
 use super::{exit::Exit, streams::Streams};

@@ -9,9 +9,9 @@ use std::{
 };
 
 use anyhow::{Context, bail};
-use retrial_campaign::{campaigns, entries, general_campaigns};
-use retrial_hunt::{Anomaly, FoundAnomaly, Hunt, SearchSpace, Shrunk, Summary};
 use retrial_report::quoted;
+use retrial_search::campaign::{campaigns, entries, general_campaigns};
+use retrial_search::{Anomaly, FoundAnomaly, Hunt, SearchSpace, Shrunk, Summary};
 use tokio::signal::unix::SignalKind;
 
 use super::results::{Programs, Results};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
-use retrial_hunt::{Hunt, SearchSpace, Shard, Summary};
+use retrial_search::{Hunt, SearchSpace, Shard, Summary};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `dispatch` | the entry point, which dispatches to a command |
 //! | `args`, `address`, `help` | the clap definitions; examples, exit codes and environment variables for `--help` |
+//! | `programs`, `no_programs` | what the other commands need of real programs, with and without the feature `programs` |
 //! | `separator` | the hint for a program without `--` |
 //! | `exit` | exit codes |
 //! | `check` | `check`: the search for faults that a program does not survive |
@@ -23,12 +24,16 @@
 //! | `results` | the output directory |
 //! | `streams`, `progress`, `logging`, `interrupt` | output, progress bars, `RETRIAL_LOG` and Ctrl-C |
 
+#![cfg_attr(not(feature = "programs"), allow(dead_code, reason = "parts of it serve only `check`"))]
+
 mod address;
 mod args;
 mod book;
+#[cfg(feature = "programs")]
 mod check;
 mod compare;
 mod consent;
+#[cfg(feature = "programs")]
 mod contract;
 mod dispatch;
 mod exit;
@@ -46,10 +51,13 @@ mod manual;
 mod outputs;
 mod page;
 mod play;
+#[cfg_attr(not(feature = "programs"), path = "no_programs.rs")]
+mod programs;
 mod progress;
 mod replay;
 mod results;
 mod run;
+#[cfg(feature = "programs")]
 mod sarif;
 mod scenarios;
 mod secrets;
@@ -61,6 +69,7 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 mod variables;
+#[cfg(feature = "programs")]
 mod worker;
 
 pub use args::command;

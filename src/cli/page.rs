@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use retrial_history::Message;
 use retrial_plan::Plan;
+use retrial_report::viewer::{Catalogue, Link, Page, PageRun, Question};
 use retrial_report::{Origin, Report};
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial_with_messages;
-use retrial_viewer::{Catalogue, Link, Page, PageRun, Question};
 
 use super::scenarios::description;
 

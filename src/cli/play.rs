@@ -7,12 +7,12 @@ use std::io::{Cursor, Read};
 use std::{ops::RangeInclusive, path::Path, sync::Arc};
 
 use anyhow::{Context, anyhow};
-use retrial_checker::Trial;
 use retrial_env::Lock;
+use retrial_report::viewer::{editor, game_page};
 use retrial_report::{Origin, Tally, as_expected};
 use retrial_scenario::{Game, Problems, Scenario, settings_of};
 use retrial_trial::{Job, sweep};
-use retrial_viewer::{editor, game_page};
+use retrial_verdicts::Trial;
 use serde_json::{Value, json};
 use tiny_http::{Header, Method, Request, Response, Server};
 

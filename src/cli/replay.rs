@@ -1,9 +1,9 @@
 //! `retrial replay`: reruns the trials of a trace file, and compares them with the recording.
 
 use anyhow::Context;
-use retrial_checker::Trial;
+use retrial_report::viewer::{Page, PageRun};
 use retrial_report::{BASE, Notices, closing, logs, moment, read_trace, trial_page};
-use retrial_viewer::{Page, PageRun};
+use retrial_verdicts::Trial;
 
 use super::page::{RecordedRun, run_traced};
 use super::{args::Replay, exit::Exit, outputs, scenarios, streams::Streams};

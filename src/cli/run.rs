@@ -6,14 +6,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use retrial_checker::Trial;
-use retrial_locate::{State, locate};
 use retrial_report::{
     BASE, Notices, RELEASE, Tally, Tone, closing, count, difference, logs, trial_page,
     variant_line, write_trace,
 };
 use retrial_scenario::Problems;
-use retrial_trial::Release;
+use retrial_verdicts::Trial;
 
 use super::args::{Run, Seeds};
 use super::junit::{CaseResult, FirstFailure, Junit};
@@ -174,7 +172,7 @@ fn set_exercises_apart(
 
 /// Prepares a release of Apache Kafka, downloading it if necessary, and returns the override that selects it in a plan.
 pub(super) fn prepare_release(release: &str) -> anyhow::Result<String> {
-    Release::prepare(release, &|what| eprintln!("{what}"))?;
+    super::programs::prepare_release(release)?;
     Ok(format!("{RELEASE}{release}"))
 }
 
@@ -262,7 +260,11 @@ fn report_in_full(
             streams.print(&variant_line(&report, about, width, &layout))?;
         }
         if args.stacks && ran.is_empty() {
-            streams.print(&layout.finish(stacks(case, &report.trial, args.query.as_deref())))?;
+            streams.print(&layout.finish(super::programs::stacks(
+                &case.plan,
+                &report.trial,
+                args.query.as_deref(),
+            )))?;
         }
         if args.twice {
             own_exit = own_exit.worst(repeat(case, &report.trial, &mut tally, streams)?);
@@ -299,31 +301,6 @@ fn report_in_full(
         junit.write(file, began.elapsed())?;
     }
     Ok(exit)
-}
-
-/// Returns the text of `--stacks`.
-fn stacks(case: &Case, trial: &Trial, query: Option<&str>) -> String {
-    let Some(State { location, threads, results }) = locate(&case.plan, trial, None, query) else {
-        return "\nNo stacks: no call and no stall of a real program explains a violation of this trial.\n".into();
-    };
-    let mut text = format!("\n{location}");
-    for thread in threads {
-        text += &format!("\n    {}\n", Tone::Strong.paint(&thread.name));
-        text.extend(thread.lines().map(|frame| format!("        {frame}\n")));
-    }
-    if query.is_some() && results.is_empty() {
-        text += "\n    The query was not run: the scenario has neither PostgreSQL nor MariaDB.\n";
-    }
-    for (server, result) in results {
-        let rows = result.unwrap_or_else(|error| error);
-        text += &format!(
-            "\n    {}\n",
-            Tone::Strong.paint(&format!("The rows of the query on {server}"))
-        );
-        let rows = if rows.is_empty() { "no rows" } else { &rows };
-        text.extend(rows.lines().map(|row| format!("        {row}\n")));
-    }
-    text + "\n"
 }
 
 /// Writes the files of `--trace` and `--html`.

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use anyhow::bail;
-use retrial_checker::Trial;
-use retrial_hunt::{Anomaly, Find, Shrunk, finds};
 use retrial_report::Notices;
+use retrial_search::{Anomaly, Find, Shrunk, finds};
 use retrial_trial::Job;
+use retrial_verdicts::Trial;
 
 use super::results::{Programs, Results};
 use super::{
@@ -83,7 +83,7 @@ pub(super) fn shrink_to_file(
     };
     let mut written = Ok(());
     // Each smaller plan is written at once, so that Ctrl-C leaves the smallest one so far.
-    let shrunk = retrial_hunt::shrink(trial, find, threads, |shrunk| {
+    let shrunk = retrial_search::shrink(trial, find, threads, |shrunk| {
         line.show(streams.err, || format!("shrinking: {}", sizes(&shrunk.trial)));
         written = write(shrunk);
     });

@@ -115,7 +115,7 @@ pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
 
 /// Returns every Markdown file that is written by hand.
 pub(crate) fn pages() -> Vec<Page> {
-    let generated = ["docs/reference", "sims/detection/results"];
+    let generated = ["docs/reference", "benches/detection/results"];
     let mut paths = files(Path::new(""));
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     paths.retain(|path| !generated.iter().any(|generated| path.starts_with(generated)));

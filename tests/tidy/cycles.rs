@@ -146,7 +146,7 @@ fn cycle_violations(sources: &[Source], allowed: &[(&str, &str)]) -> Vec<Violati
     let mut violations = Vec::new();
     let mut of_top = crates(sources, "src/");
     of_top.retain(|name, _| ["cli", "env", "harness", "sim"].contains(&name.as_str()));
-    let of_directories = ["src/kafka/", "src/testbed/", "src/process/"];
+    let of_directories = ["src/kafka/", "src/testbed/", "src/programs/"];
     let in_directories =
         of_directories.into_iter().flat_map(|directory| crates(sources, directory));
     for (name, files) in in_directories.chain(of_top) {

@@ -6,73 +6,73 @@ use super::{Source, Violation, assert_none, check_all_files};
 
 /// A banned name, the paths where it is allowed, and what to use instead.
 const FENCED: &[(&str, &[&str], &str)] = &[
-    ("std::time::Instant", &["src/env/real", "src/cli"], "env::Instant"),
+    ("std::time::Instant", &["src/real", "src/cli"], "env::Instant"),
     (
         "SystemTime",
-        &["src/env/real", "src/cli", "src/testbed/machines/cache"],
+        &["src/real", "src/cli", "src/programs/processes/cache"],
         "env.clock.wall_time()",
     ),
     (
         "std::thread",
-        &["src/env/real", "src/cli", "src/sim/harness", "src/testbed/trial/runner"],
+        &["src/real", "src/cli", "src/sim/harness", "src/testbed/trial/runner"],
         "env.tasks",
     ),
     (
         "std::fs",
         &[
-            "src/env/real",
+            "src/real",
             "src/cli",
-            "src/process",
+            "src/programs",
             "src/testbed/scenario/files",
-            "src/testbed/locate/sources",
+            "src/programs/check/locate/sources",
         ],
         "env.disk",
     ),
     (
         "std::env::",
         &[
-            "src/env/real",
+            "src/real",
             "src/cli",
             "src/main",
             "src/harness",
-            "src/process",
-            "src/testbed/machines/directories",
-            "src/testbed/machines/java",
-            "src/testbed/machines/cache",
-            "src/testbed/apache",
+            "src/programs",
+            "src/programs/processes/directories",
+            "src/programs/processes/java",
+            "src/programs/processes/cache",
+            "src/programs/apache",
         ],
         "the plan or the command line",
     ),
     (
         "std::net",
         &[
-            "src/env/real",
+            "src/real",
             "src/cli",
-            "src/process",
-            "src/testbed/sinks/http/relay",
-            "src/testbed/apache",
+            "src/programs",
+            "src/programs/sinks/http/relay",
+            "src/programs/apache",
         ],
         "env.network",
     ),
     (
         "Command::new",
-        &["src/cli", "src/harness", "src/process/kernel/reaper"],
+        &["src/cli", "src/harness", "src/programs/kernel/reaper"],
         "retrial_kernel::host_command",
     ),
-    ("tokio::net", &["src/env/real"], "env.network"),
-    ("tokio::fs", &["src/env/real"], "env.disk"),
-    ("tokio::time", &["src/env/real"], "env.clock"),
-    ("tokio::task", &["src/env/real"], "env.tasks"),
-    ("tokio::spawn", &["src/env/real"], "env.tasks"),
-    ("tokio::runtime", &["src/env/real", "src/cli"], "env.tasks"),
-    ("tokio::signal", &["src/env/real", "src/cli"], "cli"),
+    ("tokio::net", &["src/real"], "env.network"),
+    ("tokio::fs", &["src/real"], "env.disk"),
+    ("tokio::time", &["src/real"], "env.clock"),
+    ("tokio::task", &["src/real"], "env.tasks"),
+    ("tokio::spawn", &["src/real"], "env.tasks"),
+    ("tokio::runtime", &["src/real", "src/cli"], "env.tasks"),
+    ("tokio::signal", &["src/real", "src/cli"], "cli"),
     ("madsim::", &["src/sim"], "`env`; only sim/ may depend on madsim"),
     ("rand::rng()", &[], "env.rng.stream(name)"),
     ("Uuid::new_v4", &[], "bytes from env.rng"),
     ("thread_rng", &[], "env.rng.stream(name)"),
     // `watch` wakes its waiters in a random order; tokio's other primitives are FIFO.
-    ("sync::watch", &["src/env/real", "src/cli"], "kafka::broker::runtime::signal"),
-    ("watch::channel", &["src/env/real", "src/cli"], "kafka::broker::runtime::signal"),
+    ("sync::watch", &["src/real", "src/cli"], "kafka::broker::runtime::signal"),
+    ("watch::channel", &["src/real", "src/cli"], "kafka::broker::runtime::signal"),
 ];
 
 fn rule(source: &Source) -> Vec<Violation> {
@@ -116,8 +116,8 @@ fn sans_io_rule(source: &Source) -> Vec<Violation> {
         "src/kafka/raft",
         "src/kafka/replica",
         "src/kafka/types",
-        "src/testbed/checker",
-        "src/testbed/diagnosis",
+        "src/testbed/verdicts",
+        "src/testbed/verdicts/diagnosis",
         "src/testbed/guarantees",
         "src/testbed/invariants",
         "src/testbed/model",
@@ -163,8 +163,8 @@ fn runner_rule(source: &Source) -> Vec<Violation> {
         "src/testbed/trial/watch",
         "src/testbed/trial/acts",
         "src/testbed/trial/nemesis/board",
-        "src/testbed/programs/machine",
-        "src/testbed/programs/inspection",
+        "src/programs/host/machine",
+        "src/programs/host/inspection",
     ];
     if source.is_test()
         || !["trial", "machines", "programs", "apache"]
@@ -199,7 +199,8 @@ fn the_runner_queries_the_model() {
 #[test]
 fn checkers_query_the_model() {
     assert_none(&check_all_files(model_rule));
-    let scans = Source::new("src/testbed/diagnosis/a.rs", "fn f() { case.history.events.iter() }");
+    let scans =
+        Source::new("src/testbed/verdicts/diagnosis/a.rs", "fn f() { case.history.events.iter() }");
     assert_eq!(model_rule(&scans).len(), 1);
 }
 

@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, LazyLock};
 
-use retrial_checker::{Trial, TrialEnd, UnfiredStep};
 use retrial_report::Tally;
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial;
+use retrial_verdicts::{Trial, TrialEnd, UnfiredStep};
 
 use super::super::Exit;
 

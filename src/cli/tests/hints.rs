@@ -22,7 +22,7 @@ fn misplaced_flags(path: &Path, top: &clap::Command, found: &mut Vec<String>) {
     if path.extension().is_none_or(|it| it != "rs") {
         return;
     }
-    let own = path.to_str().unwrap().contains("/testbed/check/").then_some("check");
+    let own = path.to_str().unwrap().contains("/programs/check/").then_some("check");
     for line in text_of(path).lines().filter(|it| !it.trim_start().starts_with("//")) {
         for (at, _) in line.match_indices("--").filter(|it| line[..it.0].ends_with([' ', '`', '(']))
         {

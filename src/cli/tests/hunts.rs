@@ -109,5 +109,8 @@ fn explain_knows_the_targets_of_a_hunt() {
     );
     assert_has(&explained("producers").1, &["producers: a key", "producers: a campaign"]);
     assert_has(&explained("stress-grups").2, &["did you mean `stress-groups`"]);
-    assert_has(&explained(retrial_campaign::entries()[0].name).1, &["a historical bug to hunt"]);
+    assert_has(
+        &explained(retrial_search::campaign::entries()[0].name).1,
+        &["a historical bug to hunt"],
+    );
 }

@@ -2,12 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::{controller::Policies, group::GroupPolicy, log::LogPolicy};
+use crate::{quorum::QuorumPolicies, replica::ReplicaPolicy, transaction::TransactionPolicy};
 use retrial_config::{ConsumerPolicy, ProducerPolicy};
-use retrial_controller::Policies;
-use retrial_coordinator::{group::GroupPolicy, transaction::TransactionPolicy};
-use retrial_log::LogPolicy;
-use retrial_raft::QuorumPolicies;
-use retrial_replica::ReplicaPolicy;
 use serde::{Deserialize, Serialize};
 
 /// The historical bugs, and other release-specific behaviour, that a cluster and its clients exhibit. The default

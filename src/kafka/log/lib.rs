@@ -20,7 +20,6 @@
 //! | `epochs`, `checkpoint` | the leader epoch cache; checkpoint files |
 //! | `producers`, `snapshot` | producer state for idempotence, and its snapshot files |
 //! | `transactions`, `verification` | the last stable offset; transaction verification (KIP-890) |
-//! | `policy` | switches that reproduce other Kafka releases |
 //! | `error` | errors, with their Kafka error codes |
 
 mod append;
@@ -33,7 +32,6 @@ mod flush;
 mod index;
 mod loader;
 mod partition_log;
-mod policy;
 mod prelude;
 mod producers;
 mod read;
@@ -47,6 +45,8 @@ mod transaction_index;
 mod transactions;
 mod truncate;
 mod verification;
+
+use retrial_historical_bugs::log as policy;
 
 pub use append::{AppendInfo, AppendOrigin, Outcome};
 pub use check::CheckedBatch;

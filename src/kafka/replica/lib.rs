@@ -24,7 +24,6 @@
 //! | `isr`, `remote` | the leader's view of the ISR, and of each follower |
 //! | `follower` | fetching and truncation |
 //! | `reading` | Fetch, ListOffsets and OffsetForLeaderEpoch, for both roles |
-//! | `policy` | switches for historical bugs |
 
 mod config;
 mod context;
@@ -32,7 +31,6 @@ mod effect;
 mod follower;
 mod isr;
 mod leader;
-mod policy;
 mod prelude;
 mod reading;
 mod remote;
@@ -40,6 +38,8 @@ mod role;
 
 #[cfg(test)]
 mod tests;
+
+use retrial_historical_bugs::replica as policy;
 
 pub use config::ReplicaConfig;
 pub use context::{BrokerStatus, Brokers, KnownBroker, LogView, PartitionMetadata, ReplicaContext};

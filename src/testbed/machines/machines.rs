@@ -1,12 +1,11 @@
 //! The machines of a trial: starts, stops and pauses their programs, and records these events.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{any::Any, path::Path, sync::Arc, time::Duration};
 
 use retrial_env::{BoxFuture, Env, Instant, Lock};
 use retrial_history::{
     Cleaning, EventId, EventKind, Loss, MachineEvent, NodeName, ProgramEvent, Recorder,
 };
-use retrial_kernel::MachineDisk;
 use retrial_plan::{Command, Environment, Irregularity, SpanRange};
 use retrial_protocol::batch::Batch;
 use retrial_sim::{MachineOptions, World};
@@ -71,6 +70,16 @@ pub struct Order {
     pub partitions: u32,
 }
 
+/// Files outside of the simulation that mirror a machine's disk.
+pub trait RealFiles: Any + Send + Sync {
+    /// Called before the disk loses what was not synced.
+    fn before_power_loss(&self);
+    /// Called after the disk was wiped.
+    fn after_wipe(&self);
+    /// Called after a fault has overwritten bytes of a log segment. `path` is relative to the log directory.
+    fn after_damage(&self, path: &Path, position: u64, bytes: &[u8]);
+}
+
 struct Machine {
     orders: std::collections::VecDeque<Order>,
     program: Program,
@@ -89,9 +98,7 @@ struct Machine {
     deployment: Deployment,
     failures: Failures,
     /// Ties its real files to its simulated disk; `None` if it has none, or no fault is aimed at them.
-    disk: Option<MachineDisk>,
-    /// Where Apache Kafka keeps its logs, in real files.
-    log_directory: Option<PathBuf>,
+    files: Option<Arc<dyn RealFiles>>,
     /// The names of the additional clients in its process, such as `billing/1+audit`.
     clients: Vec<NodeName>,
 }
@@ -148,8 +155,7 @@ impl Machines {
             grace_period: None,
             deployment: Deployment::default(),
             failures: Failures::default(),
-            disk: None,
-            log_directory: None,
+            files: None,
             clients: Vec::new(),
         };
         self.by_name.lock().insert(node, machine);
@@ -212,25 +218,14 @@ impl Machines {
         self.with_failures(node, Failures::end)
     }
 
-    /// Records that the machine's logs also exist as real files.
-    pub fn set_log_directory(&self, node: &str, directory: PathBuf) {
-        self.change(node, |machine| machine.log_directory = Some(directory));
+    /// Makes the faults of the machine's disk reach these files too.
+    pub fn set_real_files(&self, node: &str, files: Arc<dyn RealFiles>) {
+        self.change(node, |machine| machine.files = Some(files));
     }
 
-    /// Returns the directory of the machine's real log files, if it has any.
-    pub fn log_directory(&self, node: &str) -> Option<PathBuf> {
-        self.by_name.lock().get(node)?.log_directory.clone()
-    }
-
-    /// Puts the machine's real files on its simulated disk; see [`MachineDisk::new`].
-    pub fn mount_disk(&self, node: &str, mount_point: Option<&str>) {
-        let disk = MachineDisk::new(&self.world.disk(node), mount_point);
-        self.change(node, |machine| machine.disk = Some(disk));
-    }
-
-    /// Returns the simulated disk behind a machine's real files, if it has one.
-    pub fn mounted_disk(&self, node: &str) -> Option<MachineDisk> {
-        self.by_name.lock().get(node)?.disk.clone()
+    /// Returns the real files that mirror the machine's disk, if it has any.
+    pub fn real_files(&self, node: &str) -> Option<Arc<dyn RealFiles>> {
+        self.by_name.lock().get(node)?.files.clone()
     }
 
     /// Returns `None` for a machine that does not exist.
@@ -459,7 +454,7 @@ impl Machines {
         });
         match loss {
             Loss::Power => {
-                self.mounted_disk(node).inspect(MachineDisk::before_power_loss);
+                self.real_files(node).inspect(|files| files.before_power_loss());
                 self.world.power_loss(node);
             }
             Loss::Process | Loss::Nothing => self.world.kill(node),

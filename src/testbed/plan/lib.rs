@@ -47,6 +47,7 @@ mod guarantee;
 mod hosts;
 mod names;
 mod payload;
+pub mod payloads;
 mod placement;
 mod program;
 mod rounds;

@@ -51,6 +51,15 @@ impl Plan {
             || self.producers.values().any(ProducerPlan::is_program)
             || self.groups.values().any(GroupPlan::is_program)
     }
+
+    /// True if it needs more than the simulator: real programs, their peers, Apache Kafka or a schema.
+    pub fn needs_host(&self) -> bool {
+        self.has_programs()
+            || self.run.apache_kafka.is_some()
+            || self.setup != crate::SetupPlan::default()
+            || !(self.services.is_empty() && self.callers.is_empty())
+            || self.producers.values().any(ProducerPlan::has_schema)
+    }
 }
 
 impl ProducerPlan {

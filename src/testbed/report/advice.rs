@@ -1,8 +1,8 @@
 //! Attributes a violation to a piece of software, if it is a bug, and suggests a fix.
 
-use retrial_checker::{Evidence, Trial, Violation};
 use retrial_history::TrialEvent;
 use retrial_plan::{BugIn, Plan};
+use retrial_verdicts::{Evidence, Trial, Violation};
 
 /// Returns the evidence of a violation with its context. Only the plan knows what a step does.
 pub fn evidence(trial: &Trial, violation: &Violation) -> Vec<Evidence> {

@@ -3,9 +3,9 @@
 //! Timing differs between the two, so different records may be affected. Verdicts and their causes must agree, and each
 //! expected fact must be met on both or on neither.
 
-use retrial_checker::{Trial, TrialEnd, Verdict, check_all_guarantees};
 use retrial_plan::{Expectation, Guarantee};
 use retrial_types::{SortedMap, SortedSet};
+use retrial_verdicts::{Trial, TrialEnd, Verdict, check_all_guarantees};
 use serde::Serialize;
 
 /// One result in which the two trials differ.

@@ -9,8 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Not;
 
-use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 use retrial_history::TrialEvent;
+use retrial_verdicts::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 use schemars::{JsonSchema, schema_for};
 use serde::Serialize;
 

@@ -44,6 +44,7 @@ mod text;
 mod timeline;
 mod trace;
 mod verdicts;
+pub mod viewer;
 
 pub use advice::{advice, evidence};
 pub use comparison::{Disagreement, Scope, disagreements};

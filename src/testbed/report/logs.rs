@@ -1,7 +1,7 @@
 //! Shows what the real programs of a trial printed, on standard output and standard error.
 
-use retrial_checker::Trial;
 use retrial_history::{Event, ProgramEvent};
+use retrial_verdicts::Trial;
 
 use super::layout::{Tone, pad, width_of};
 use super::{BASE, text};

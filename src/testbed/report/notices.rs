@@ -3,8 +3,8 @@
 
 use std::{collections::BTreeSet, ops::Not};
 
-use retrial_checker::Trial;
 use retrial_history::ProgramEvent;
+use retrial_verdicts::Trial;
 
 use crate::sentence::sentence;
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use retrial_checker::Trial;
 use retrial_history::{OutputSetup, ProgramEvent, Standing};
 use retrial_plan::Tolerance;
 use retrial_types::SortedSet;
+use retrial_verdicts::Trial;
 
 use super::Notices;
 use super::layout::{Tone, wrap};

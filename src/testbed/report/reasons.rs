@@ -1,8 +1,8 @@
 //! Groups the seeds of a sweep by result: violations by cause, unknown verdicts by reason, and guarantees that hold.
 
 use indexmap::IndexMap;
-use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 use retrial_types::{SortedMap, SortedSet};
+use retrial_verdicts::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 
 use super::selection::{Report, ReportedVerdict, names, unmet};
 use super::{advice::advice, text, verdicts};

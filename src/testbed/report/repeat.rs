@@ -1,7 +1,7 @@
 //! Compares a trial with its repetition, for `--twice`, campaigns and tests.
 
-use retrial_checker::Trial;
 use retrial_history::SystemLog;
+use retrial_verdicts::Trial;
 
 use crate::sentence::sentence;
 
@@ -74,8 +74,8 @@ pub(crate) fn system_difference(logs: [&SystemLog; 2], labels: [&str; 2]) -> Str
 
 #[cfg(test)]
 mod tests {
-    use retrial_checker::{Trial, TrialEnd};
     use retrial_history::MachineEvent;
+    use retrial_verdicts::{Trial, TrialEnd};
 
     use super::difference;
     use crate::tests::lesson;

@@ -1,9 +1,9 @@
 //! Selects and orders the verdicts of a trial. The terminal, the JSON lines and the page all show this one list.
 
 use indexmap::IndexMap;
-use retrial_checker::{ExpectationResult, GuaranteeResult, Trial, Verdict, Violation};
 use retrial_plan::{Expectation, Guarantee, Plan, RecordAt, Tolerance};
 use retrial_types::SortedSet;
+use retrial_verdicts::{ExpectationResult, GuaranteeResult, Trial, Verdict, Violation};
 
 /// The delivery guarantees, which matter most to readers, in report order: losses, then duplicates.
 const DELIVERY: [Guarantee; 8] = [
@@ -42,7 +42,7 @@ impl Report {
     /// Checks every guarantee, not only the expected ones. This is a significant part of the cost of a trial, so hunts
     /// and campaigns avoid it.
     pub fn new(trial: Trial) -> Self {
-        let findings = retrial_checker::check_all_guarantees(&trial.plan, &trial.history);
+        let findings = retrial_verdicts::check_all_guarantees(&trial.plan, &trial.history);
         Report { entries: entries(&trial, &findings), trial }
     }
 

@@ -1,8 +1,8 @@
 //! Summarises a trial in plain language: `14 orders were lost.`
 
-use retrial_checker::TrialEnd;
 use retrial_plan::{Guarantee, RecordAt, Subject};
 use retrial_types::SortedSet;
+use retrial_verdicts::TrialEnd;
 
 use super::selection::{Report, ReportedVerdict, unmet};
 

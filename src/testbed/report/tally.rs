@@ -4,9 +4,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use retrial_checker::{Trial, TrialEnd};
 use retrial_plan::{Plan, Tolerance};
 use retrial_types::SortedMap;
+use retrial_verdicts::{Trial, TrialEnd};
 
 use super::reasons::{Reasons, SeedGroup, Severity};
 use super::selection::{Report, unmet};

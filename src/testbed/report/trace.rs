@@ -6,10 +6,10 @@
 
 use std::{collections::BTreeMap, fmt, path::Path, sync::Arc};
 
-use retrial_checker::Trial;
 use retrial_history::{Event, SystemLog};
 use retrial_plan::Plan;
 use retrial_scenario::{Scenario, try_to_toml};
+use retrial_verdicts::Trial;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use super::{Notices, Origin, engine, repeat::system_difference, sentence::sentence, text};

@@ -1,11 +1,11 @@
 //! Reports verdicts and expectations in the terminal, and each violation with its cause, evidence and remedy.
 
 use indexmap::IndexMap;
-use retrial_checker::{
-    BrokenInvariant, Evidence, ExpectationResult, Trial, TrialEnd, Verdict, Violation,
-};
 use retrial_history::History;
 use retrial_plan::{Cause, Expectation, ExpectedVerdict, Tolerance};
+use retrial_verdicts::{
+    BrokenInvariant, Evidence, ExpectationResult, Trial, TrialEnd, Verdict, Violation,
+};
 
 use super::layout::{Tone, pad, width_of, wrap};
 use super::selection::{Report, ReportedVerdict, entries, names, unmet, violations};

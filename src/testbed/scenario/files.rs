@@ -71,7 +71,8 @@ fn schema(node: &mut Node, directory: &Path, found: &mut Findings) -> bool {
             }
         };
         // An import that is nowhere is either built in, or reported with its line when the schema is parsed.
-        open.extend(retrial_payloads::imports(kind, &text).into_iter().filter_map(|import| {
+        let imports = crate::LANGUAGES.get().map(|languages| languages.imports(kind, &text));
+        open.extend(imports.into_iter().flatten().filter_map(|import| {
             let mut places = path.ancestors().skip(1).map(|root| root.join(&import));
             // Whether a file exists elsewhere is none of the scenario's business.
             let is_inside = |file: &PathBuf| {

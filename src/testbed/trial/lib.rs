@@ -4,7 +4,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `runner` | sets up the simulation and drives its phases: load, heal, drain and check; runs the set-up commands and the serial runs of real programs |
+//! | `runner` | sets up the simulation and drives its phases: load, heal, drain and check |
 //! | `workload` | simulated producers, consumers and admin operations; detects when a trial is quiescent |
 //! | `nemesis` | executes the plan's steps: injects and heals faults |
 //! | `watch` | matches events against the triggers of steps |
@@ -17,14 +17,20 @@ mod watch;
 mod workload;
 
 pub use acts::{ActKind, Acts};
-pub use retrial_apache::Release;
-pub use retrial_kernel::allow_unconfined;
-pub use retrial_machines::check_host;
-pub use retrial_programs::{Handshake, Observations, Protocol};
-pub use retrial_sinks::find_migrations;
-pub use runner::{
-    Job, TRAINING_RECORDS, run_discovery, run_inspected, run_observed, run_traced, run_trial,
-    run_trial_with_messages, setup_of, sweep, without_faults,
-};
+pub use runner::{Job, run_traced, run_trial, run_trial_with_messages, sweep, without_faults};
 pub use watch::{Occurrence, occurrences};
-pub use workload::keys_and_partitions;
+
+/// How real programs and Apache Kafka plug into a trial.
+///
+/// A plan that [needs](retrial_plan::Plan::needs_host) them is passed to the function in [`HOST`](plugin::HOST). That adds its
+/// machines, and runs a [`Driver`](plugin::Driver) within [`simulate`](plugin::simulate). The driver consults a
+/// [`Host`](plugin::Host) about its phases, and the workload consults [`RealClients`](plugin::RealClients). The defaults of both
+/// traits describe a trial in which everything is simulated.
+pub mod plugin {
+    pub use crate::runner::{
+        CLUSTER_HEALS_WITHIN, CLUSTER_STARTS_WITHIN, Driven, Driver, Ended, HOST, Host, NO_HOST,
+        POLL_INTERVAL, Recording, broker_config, expand, longest_session, on_new_thread, setup,
+        simulate,
+    };
+    pub use crate::workload::{Account, Progress, RealClients, Schedule, header};
+}

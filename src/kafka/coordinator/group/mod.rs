@@ -22,7 +22,7 @@
 //! | `context`, `writes` | the context of one input; appends in flight |
 //! | `offsets`, `commit`, `transaction`, `fetch`, `expiry` | committed offsets |
 //! | `admin` | listing, describing and deleting groups |
-//! | `config`, `policy` | settings; switches for historical bugs |
+//! | `config` | settings |
 
 mod admin;
 mod commit;
@@ -40,7 +40,6 @@ mod leave;
 mod load;
 mod member;
 mod offsets;
-mod policy;
 mod rebalance;
 pub mod share;
 mod subscription;
@@ -54,6 +53,8 @@ mod tests;
 #[cfg(test)]
 use crate::interface::Caller;
 use crate::interface::{AppendToken, Now, Request, RequestToken};
+use retrial_historical_bugs::group as policy;
+
 pub use config::GroupConfig;
 pub use coordinator::GroupCoordinator;
 pub use effect::{Effect, GroupResponse, OffsetsVisible};

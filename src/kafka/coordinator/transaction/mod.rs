@@ -27,12 +27,13 @@ mod init;
 mod markers;
 mod metadata;
 mod partitions;
-mod policy;
 mod records;
 mod state;
 
 #[cfg(test)]
 mod tests;
+
+use retrial_historical_bugs::transaction as policy;
 
 pub use admin::TransactionFilter;
 pub use coordinator::{ProducerIdSource, TransactionCoordinator};

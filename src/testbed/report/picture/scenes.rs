@@ -1,8 +1,8 @@
 //! Chooses the key moments of a trial, and the one at which the HTML page opens.
 
-use retrial_checker::{Trial, TrialEnd, Violation};
 use retrial_history::{Event, EventId, EventKind, LogChange, Loss, MachineEvent, TrialEvent};
 use retrial_types::SortedMap;
+use retrial_verdicts::{Trial, TrialEnd, Violation};
 
 use super::super::{Report, verdicts};
 use super::tables::{Picture, Scene};

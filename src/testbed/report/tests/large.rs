@@ -1,8 +1,8 @@
 //! Tests trials with many machines, partitions and records: merged lines, gaps and omissions.
 
 use insta::assert_snapshot;
-use retrial_checker::Trial;
 use retrial_plan::EffectKind;
+use retrial_verdicts::Trial;
 
 use super::super::{Charset, Layout, log_tables, timeline};
 use super::{plain, report, sample};

@@ -11,7 +11,7 @@ mod verdicts;
 
 pub(crate) use sample::lesson;
 
-fn report(trial: &retrial_checker::Trial) -> super::Report {
+fn report(trial: &retrial_verdicts::Trial) -> super::Report {
     super::Report::new(trial.clone())
 }
 

@@ -1,6 +1,6 @@
 //! Tests the tables of a moment, and the moment with which a page opens.
 
-use retrial_checker::{Trial, TrialEnd};
+use retrial_verdicts::{Trial, TrialEnd};
 
 use super::super::{Cell, Picture, picture};
 use super::{report, sample};

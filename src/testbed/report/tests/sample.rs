@@ -2,10 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use retrial_checker::{Trial, TrialEnd, UnfiredStep, check_expectations};
 use retrial_plan::{Expectation, ExpectedVerdict, Plan};
 use retrial_scenario::Scenario;
 use retrial_script::history_of;
+use retrial_verdicts::{Trial, TrialEnd, UnfiredStep, check_expectations};
 
 const LESSON: &str = r#"
 scenario = 1

@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use insta::assert_snapshot;
-use retrial_checker::{Trial, TrialEnd};
 use retrial_plan::{Expectation, Plan, Tolerance};
+use retrial_verdicts::{Trial, TrialEnd};
 
 use super::super::{
     Charset, Layout, Origin, Report, Tally, sweep_holds, sweep_line, sweep_summary,

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Trial, TrialEnd, Verdict};
 use retrial_history::{
     Delivery, EffectSetup, Event, EventId, EventKind, ProgramEvent, RecordId, Uncertainty,
 };
 use retrial_plan::{Cause, Command, Plan};
 use retrial_types::{Offset, TopicPartition};
+use retrial_verdicts::{Trial, TrialEnd, Verdict};
 use serde_json::Value;
 
 use super::super::verdicts::verdicts;

@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{
     BrokerEvent, Change, ClientEvent, CommitKind, DecisionReason, Event, EventId, EventKind,
     GroupChange, LogChange, Loss, MachineEvent, Medium, NodeName, Outcome, Phase, PositionReason,
@@ -15,6 +14,7 @@ use retrial_history::{
 use retrial_model::Timelines;
 use retrial_plan::{Action, Span};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use retrial_verdicts::{Trial, TrialEnd};
 
 use super::super::layout::Tone;
 use super::super::text::{self, Naming};

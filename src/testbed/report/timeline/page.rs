@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use retrial_checker::Trial;
 use retrial_history::{EventId, NodeName};
 use retrial_types::SortedMap;
+use retrial_verdicts::Trial;
 
 use super::super::layout::{Tone, pad, width_of, wrap};
 use super::super::{Layout, Report, text};

@@ -1,8 +1,8 @@
 //! Links steps to the events that they cause, and merges repeated lines.
 
-use retrial_checker::Trial;
 use retrial_history::{EventId, MachineEvent, NodeName, TrialEvent};
 use retrial_types::SortedMap;
+use retrial_verdicts::Trial;
 
 use super::line::{TimelineEntry, Weight};
 

@@ -6,7 +6,6 @@ mod good;
 mod keys;
 mod mutated;
 mod names;
-mod payloads;
 mod programs;
 mod roundtrip;
 

@@ -123,42 +123,6 @@ query = "select 1"
 }
 
 #[test]
-fn mistakes_in_queries_of_sqlite_files_are_reported() {
-    let found = load(
-        r#"
-scenario = 1
-title = "what a file cannot say of SQLite"
-[topics.orders]
-[groups.audit]
-topics = ["orders"]
-[groups.billing]
-topics = ["orders"]
-program = ["python3", "billing.py"]
-effect = [
-    { rows = "select order from invoices", in = "billing.db" },
-    { rows = "attach 'other.db' as other", in = "../billing.db" },
-    { rows = "select id from invoices", in = "billing" },
-]
-[[expect]]
-of = "billing"
-in = "billing.db"
-query = "select 1"
-result = "1"
-[[expect]]
-of = "audit/1"
-in = "audit.db"
-query = "select 1"
-result = "1"
-[[expect]]
-of = "orders"
-in = "billing.db"
-result = "1"
-"#,
-    );
-    insta::assert_snapshot!(found.expect_err("nothing of this is possible").to_string());
-}
-
-#[test]
 fn mistakes_in_callers_are_reported() {
     let found = load(
         r#"

@@ -161,7 +161,7 @@ fn target(
 }
 
 fn template(template: &TextTemplate, caller: &CallerPlan, place: Place, found: &mut Findings) {
-    if let Some(unknown) = retrial_payloads::unknown_placeholder(template, &caller.samples) {
+    if let Some(unknown) = retrial_plan::payloads::unknown_placeholder(template, &caller.samples) {
         found
             .add(place, format!("unknown placeholder `{{{unknown}}}`"))
             .help("a request can have {i}, {i%4}, {uuid}, {id}, {now}, {millis}, and the fields that all of its `samples` have");

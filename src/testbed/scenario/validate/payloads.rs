@@ -1,6 +1,6 @@
 //! Checks the contents of simulated producers' records, by making all of them, and the Schema Registry.
 
-use retrial_payloads::{Generator, Invalid, Schemas};
+use retrial_plan::payloads::{Formats, Generator, Invalid, NoSchemas};
 use retrial_plan::{Format, Plan, ProducerPlan, ServiceKind, ServicePlan, TextTemplate};
 
 use super::{clients::MAX_RECORDS, cursor::Cursor};
@@ -25,7 +25,12 @@ pub(crate) fn payloads(plan: &Plan, root: &Table, lines: &SampleLines, found: &m
         }
         // Too many records are reported elsewhere.
         let is_sane = producer.records <= MAX_RECORDS.unsigned_abs();
-        let made = Generator::new(name, producer, &mut schemas)
+        let formats = match &mut schemas {
+            Some(schemas) => &mut **schemas,
+            None if producer.has_schema() => continue,
+            None => &mut NoSchemas,
+        };
+        let made = Generator::new(name, producer, formats)
             .and_then(|generator| if is_sane { generator.validate() } else { Ok(()) });
         if let Err(invalid) = made {
             report(&invalid, lines.get(name), at, found);
@@ -34,7 +39,12 @@ pub(crate) fn payloads(plan: &Plan, root: &Table, lines: &SampleLines, found: &m
 }
 
 /// Checks the keys of all services that depend on their kind, and returns the schemas of the registry.
-fn registry(plan: &Plan, services: Cursor<'_>, room: &mut Room, found: &mut Findings) -> Schemas {
+fn registry(
+    plan: &Plan,
+    services: Cursor<'_>,
+    room: &mut Room,
+    found: &mut Findings,
+) -> Option<Box<dyn Formats>> {
     let first = plan.schema_registry().map_or("", |(name, _)| name.as_str());
     for (name, service) in &plan.services {
         let at = services.inner(name);
@@ -54,10 +64,11 @@ fn registry(plan: &Plan, services: Cursor<'_>, room: &mut Room, found: &mut Find
         let files = service.subjects.values().flat_map(|schema| schema.files.values());
         room.take(files, at.value("subjects"), found);
     }
-    Schemas::new(plan).unwrap_or_else(|(subject, why)| {
+    let (formats, invalid) = crate::LANGUAGES.get()?.formats(plan);
+    if let Some((subject, why)) = invalid {
         found.add(services.inner(first).inner("subjects").value(&subject), why);
-        Schemas::default()
-    })
+    }
+    Some(formats)
 }
 
 /// Checks that a service with a protocol of its own has none of the keys that define an HTTP service.

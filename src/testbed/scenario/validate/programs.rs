@@ -201,7 +201,9 @@ pub(super) fn sqlite(path: &str, query: &str, at: [Place; 2], found: &mut Findin
             .add(at[0], format!("`{path}` is not a file of the program"))
             .help("write a path like \"data/billing.db\", without `..`");
     }
-    if let Err(problem) = retrial_sqlite_query::check(query) {
+    if let Some(problem) =
+        crate::LANGUAGES.get().and_then(|languages| languages.sqlite_error(query))
+    {
         found.add(at[1], format!("SQLite rejects the query: {problem}"));
     }
 }

@@ -2,13 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use retrial_checker::UnfiredStep;
 use retrial_env::{Instant, Lock};
 use retrial_history::{Event, EventId, FaultKind, Loss, NodeName, TrialEvent, Watcher};
 use retrial_machines::{Deployment, Machines, Order, Placement};
 use retrial_plan::{Action, EventName, Links, NodeRef, Party, Plan, Reference};
 use retrial_sim::LinkOptions;
 use retrial_types::{Offset, SortedMap};
+use retrial_verdicts::UnfiredStep;
 use tokio::sync::Notify;
 
 use super::faults::{DiskFault, Injection, LinkFault};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use retrial_checker::UnfiredStep;
 use retrial_history::Event;
 use retrial_plan::{EARLY_OR_LAST, EventName, Step, Trigger, matches_pattern};
 use retrial_types::SortedMap;
+use retrial_verdicts::UnfiredStep;
 
 use crate::{
     acts::ActKind,

@@ -2,7 +2,6 @@
 
 use std::num::NonZeroU64;
 
-use retrial_apache::overwrite;
 use retrial_history::{EventId, FaultKind, LogChange, MachineEvent, NodeName};
 use retrial_machines::{StoredBatch, stored_batch};
 use retrial_plan::{Action, Damage, Link, Links, NodeRef, Span, Target};
@@ -156,10 +155,10 @@ impl Injection<'_> {
         let (kind, description) = fault.kind();
         for node in self.nemesis.resolve(node) {
             fault.apply(&self.nemesis.machines.world.disk(&node));
-            if let (DiskFault::Wiped, Some(disk)) =
-                (fault, self.nemesis.machines.mounted_disk(&node))
+            if let (DiskFault::Wiped, Some(files)) =
+                (fault, self.nemesis.machines.real_files(&node))
             {
-                disk.after_wipe().expect("a machine's files can be removed");
+                files.after_wipe();
             }
             self.record(&node, kind, description.to_owned());
         }
@@ -186,9 +185,9 @@ impl Injection<'_> {
             }
         }
         disk.overwrite(&path, position, &bytes).expect("the batch was read from there");
-        if let Some(real) = machines.log_directory(node) {
-            overwrite(&real.join(path), position, &bytes).expect("a node's files can be written");
-        }
+        machines
+            .real_files(node)
+            .inspect(|files| files.after_damage(path.as_ref(), position, &bytes));
         let how = damage.to_string().into();
         machines.record(node, self.cause, LogChange::Damaged { base, last, how }.of(log.clone()));
     }

@@ -45,7 +45,7 @@ const RANDOM_EVERY: u64 = 4;
 const LAST_STEPS: Duration = Duration::from_secs(1);
 
 /// Returns the plan with `[chaos]` expanded into steps, so that rerunning the result generates nothing new.
-pub(super) fn expand(
+pub fn expand(
     plan: &Arc<Plan>,
     seed: u64,
     dry_run: impl FnOnce(&Arc<Plan>) -> History,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Checker, TrialEnd, Verdict};
 use retrial_plan::{Guarantee, Plan};
+use retrial_verdicts::{Checker, TrialEnd, Verdict};
 
 use super::{run_trial, tests::plan_of};
 

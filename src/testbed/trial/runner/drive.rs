@@ -1,79 +1,67 @@
 //! Drives a trial through its phases: set up, load and faults, heal, drain, check.
 
-mod commands;
-mod late;
 mod rounds;
 
 use std::{sync::Arc, time::Duration};
 
-use retrial_apache::{Apache, add_apache_kafka};
-use retrial_checker::{TrialEnd, UnfiredStep};
-use retrial_env::{Address, Instant};
+use futures_util::future::LocalBoxFuture;
+use retrial_env::Instant;
 use retrial_history::{
-    Deviation, EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch,
-    TrialEvent, cut_off_reason,
+    Deviation, EventKind, FinalEvent, LogChange, NodeName, Phase, TransactionalBatch, TrialEvent,
 };
 use retrial_machines::{
-    Machines, Placement, Status, Tuning, add_brokers, bootstrap, contents, transactions,
+    Machines, Placement, Program, Status, add_brokers, bootstrap, contents, transactions,
 };
 use retrial_model::Timelines;
-use retrial_plan::{Action, End, Plan, ServiceCall, Start};
-use retrial_programs::{
-    Inspection, Inspector, Observations, Probes, Programs, Servers, add_callers, read_state,
-};
+use retrial_plan::{Action, End, Plan, Start};
 use retrial_sim::{Digest, DiskControl, Message, World};
-use retrial_sinks::{Context, Pending, Prepared, SetupError, Sink, Sinks};
-use retrial_types::{Offset, TopicPartition};
-use retrial_wire::Written;
+use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_verdicts::{TrialEnd, UnfiredStep};
 
-pub(super) use self::{
-    commands::{SETUP, Scope, Stage},
-    late::LateServers,
-};
-use super::{
-    attribute::Attributor,
-    links::link_options,
-    setup::{broker_config, longest_session},
-};
+use super::{links::link_options, setup::longest_session};
 use crate::nemesis::Nemesis;
 use crate::workload::{
-    Actors, Auditor, FinalState, IDLE_TIMEOUT_KEY, Progress, Schedule, add_clients, audit_program,
-    is_harmless,
+    Actors, Auditor, FinalState, Progress, RealClients, Schedule, Simulated, add_clients,
+    audit_program, is_harmless,
 };
 
 /// How often the driver checks whether the trial is quiescent. It affects only when the trial ends.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long after the heal the replicas have to get back in sync: sessions and `replica.lag.time.max.ms` must expire,
 /// and followers must catch up. A partition that may have lost records permanently stays leaderless, and the rest of
 /// the trial is still checked.
-const CLUSTER_HEALS_WITHIN: Duration = Duration::from_secs(120);
+pub const CLUSTER_HEALS_WITHIN: Duration = Duration::from_secs(120);
 
 /// How long a real program waits for a new cluster before its first start. A step may keep a broker away for longer.
-const CLUSTER_STARTS_WITHIN: Duration = Duration::from_secs(10);
-
-/// How long clients wait for a server at its first start.
-const SERVER_STARTS_WITHIN: Duration = Duration::from_secs(120);
+pub const CLUSTER_STARTS_WITHIN: Duration = Duration::from_secs(10);
 
 /// The timeout for reading everything back from the healed, quiescent cluster.
 const READ_BACK_LIMIT: Duration = Duration::from_secs(120);
 
 /// The results of driving a trial, apart from its history.
 #[derive(Default)]
-pub(super) struct Driven {
-    pub unfired: Vec<UnfiredStep>,
+pub struct Driven {
+    pub(super) unfired: Vec<UnfiredStep>,
     /// The digest of the simulator's events.
-    pub digest: Option<Digest>,
-    pub messages: u64,
+    pub(super) digest: Option<Digest>,
+    pub(super) messages: u64,
     /// The messages themselves, if the simulation records them.
-    pub kept: Vec<Message>,
-    /// What the requests of real programs have revealed.
-    pub written: Arc<Written>,
-    pub observations: Observations,
+    pub(super) kept: Vec<Message>,
     /// The part of the model that was folded during the trial, if it ran to its end.
-    pub timelines: Option<Timelines>,
+    pub(super) timelines: Option<Timelines>,
     /// Why the trial ended before its last phase.
-    pub aborted: Option<TrialEnd>,
+    pub(super) aborted: Option<TrialEnd>,
+}
+
+impl Driven {
+    /// Ends a trial before it has begun, because of this machine and for this reason.
+    pub fn not_set_up(machines: &Machines, (client, what): (NodeName, String)) -> Self {
+        let event = TrialEvent::SetupFailed { client: client.clone(), what: what.as_str().into() };
+        machines.recorder.record(0, &"trial".into(), None, event);
+        let end = TrialEnd::SetupFailed { client: client.to_string(), what, output: Vec::new() };
+        Driven { aborted: Some(end), ..Driven::default() }
+    }
 }
 
 /// The scenario keys that end a trial while clients may have work pending.
@@ -92,132 +80,100 @@ enum PhaseEnd {
 }
 
 /// The result of a phase: the error ends the trial at once.
-type Ended<T> = Result<T, TrialEnd>;
+pub type Ended<T> = Result<T, TrialEnd>;
 
-struct Driver {
-    world: World,
-    plan: Arc<Plan>,
-    machines: Machines,
+/// The text of a final state, or why it could not be read, by the index of its expectation.
+type States = SortedMap<usize, Result<String, String>>;
+
+/// What real programs and servers add to the phases of a trial.
+#[allow(unused_variables)]
+pub trait Host {
+    /// Ends the trial if one of them is misconfigured. `is_final` is true once the trial has stopped waiting for it.
+    fn check_setup(&self, driver: &Driver<'_>, is_final: bool) -> Ended<()> {
+        Ok(())
+    }
+
+    /// True while one that has nothing pending may still have an effect. In the drain phase that includes late outputs.
+    fn lingers(&self, driver: &Driver<'_>, phase: Phase) -> bool {
+        false
+    }
+
+    /// Returns how their outputs differ from those without faults so far.
+    fn deviations(&self, driver: &Driver<'_>) -> Vec<Deviation> {
+        Vec::new()
+    }
+
+    /// Describes a server that has not recovered yet.
+    fn unhealed(&self) -> Option<String> {
+        None
+    }
+
+    /// Records which of them have stopped working, after a round has timed out.
+    fn record_hangs(&self, driver: &Driver<'_>) {}
+
+    /// Records what they had pending, when the trial stops waiting.
+    fn record_pending(&self, driver: &Driver<'_>) {}
+
+    /// Waits for servers, until the deadline at most. Returns true if they have done anything to which a program may react.
+    fn await_servers<'a>(
+        &'a self,
+        driver: &'a Driver<'_>,
+        deadline: Instant,
+    ) -> LocalBoxFuture<'a, bool> {
+        Box::pin(async { false })
+    }
+
+    /// Observes them for the last time, and returns the final states that are not those of topics.
+    fn final_states<'a>(&'a self, driver: &'a Driver<'_>) -> LocalBoxFuture<'a, Ended<States>> {
+        Box::pin(async { Ok(States::new()) })
+    }
+}
+
+impl Host for Simulated {}
+
+/// Runs the phases of one trial. Dropping it drops the programs of all machines.
+#[allow(missing_docs)]
+pub struct Driver<'h> {
+    pub world: World,
+    pub plan: Arc<Plan>,
+    pub machines: Machines,
+    pub progress: Arc<Progress>,
+    host: &'h dyn Host,
     actors: Arc<Actors>,
     nemesis: Arc<Nemesis>,
-    progress: Arc<Progress>,
     auditor: Arc<Auditor>,
     placement: Placement,
-    probes: Probes,
-    context: Context,
-    sinks: Sinks,
-    servers: Servers,
-    programs: Programs,
-    /// In a serial run, how long the trial goes on after the last input.
-    tail: Duration,
-    attributor: Option<Arc<Attributor>>,
     trial: NodeName,
-    /// Present if the nodes are those of Apache Kafka.
-    apache: Option<Arc<Apache>>,
-    /// Present if this is the trial of `[setup]`.
-    scope: Option<Scope>,
-    /// Present if this is a discovery that may add servers.
-    late: Option<LateServers>,
 }
 
-/// What the real programs of a trial are run with.
-pub(super) struct Surroundings {
-    pub sinks: Prepared,
-    pub stage: Stage,
-    pub tuning: Tuning,
-    pub late: Option<LateServers>,
-    pub inspector: Option<Arc<Inspector>>,
-}
-
-pub(super) async fn drive(
-    world: World,
-    plan: Arc<Plan>,
-    seed: u64,
-    sinks: Result<Surroundings, SetupError>,
-    recorder: Recorder,
-    schedule: Option<Schedule>,
-    attributor: Option<Arc<Attributor>>,
-) -> Driven {
-    let drive = sinks.and_then(|it| {
-        Driver::set_up(world, plan, seed, it, recorder.clone(), schedule, attributor)
-    });
-    let drive = match drive {
-        Ok(drive) => drive,
-        Err((client, what)) => {
-            let event =
-                TrialEvent::SetupFailed { client: client.clone(), what: what.as_str().into() };
-            recorder.record(0, &"trial".into(), None, event);
-            let end =
-                TrialEnd::SetupFailed { client: client.to_string(), what, output: Vec::new() };
-            return Driven { aborted: Some(end), ..Driven::default() };
-        }
-    };
-    let aborted = match &drive.probes.inspector {
-        Some(inspector) => drive.phases_until_inspected(inspector).await.err(),
-        None => drive.phases().await.err(),
-    };
-    drive.programs.finish();
-    drive.record_log_histories();
-    if let Some(TrialEnd::NoProgress { what }) = &aborted {
-        drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
-    }
-    let trace = drive.world.trace();
-    let mut observations = drive.probes.observations(&drive.context);
-    observations.longest_session = observations.longest_session.max(longest_session(&drive.plan));
-    Driven {
-        observations,
-        digest: Some(trace.digest()),
-        messages: trace.messages(),
-        kept: drive.world.take_messages(),
-        written: Arc::clone(drive.auditor.written()),
-        unfired: drive.nemesis.unfired(),
-        timelines: Some(drive.progress.take_timelines()),
-        aborted,
-    }
-}
-
-/// Attributes an error to the trial as a whole, since no single machine has caused it.
-fn of_trial(error: impl std::error::Error) -> SetupError {
-    ("trial".into(), error.to_string())
-}
-
-impl Drop for Driver {
+impl Drop for Driver<'_> {
     fn drop(&mut self) {
         self.machines.clear();
     }
 }
 
-impl Driver {
-    fn set_up(
-        world: World,
+impl<'h> Driver<'h> {
+    /// Adds the plan's simulated clients to the machines, and starts nothing. `schedule` paces the producers.
+    ///
+    /// If the host has added the nodes of the cluster itself, `create_topics` runs first on the operator's machine.
+    /// Otherwise the nodes are Retrial's own.
+    pub fn new(
         plan: Arc<Plan>,
-        seed: u64,
-        Surroundings { sinks, stage, tuning, late, inspector }: Surroundings,
-        recorder: Recorder,
+        machines: Machines,
+        host: &'h dyn Host,
+        real: Arc<dyn RealClients>,
         schedule: Option<Schedule>,
-        attributor: Option<Arc<Attributor>>,
-    ) -> Result<Driver, SetupError> {
+        create_topics: Option<Program>,
+    ) -> Self {
+        let Machines { world, recorder, .. } = machines.clone();
         let trial: NodeName = "trial".into();
-        let machines = Machines::new(world.clone(), recorder.clone());
         let (actors, operations) = Actors::new(&plan);
         let actors = Arc::new(actors);
-        let placement = Placement::of(&plan);
-        let addresses: Vec<Address> = bootstrap(&plan);
-        let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
-        let directories = needs_directories.then(|| stage.directories(&plan, seed)).transpose();
-        let directories = directories.map_err(of_trial)?;
-        let mut probes = Probes::default();
-        probes.inspector = inspector;
-        let mut context = Context::new(&plan, &machines, directories.clone());
-        (context.is_setup, context.tuning) = (stage.scope().is_some(), tuning);
-        let sinks = sinks.start(&context).map_err(of_trial)?;
-        let programs = Programs::add(&context, &sinks, &probes).map_err(of_trial)?;
-        let servers = Servers::add(&programs).map_err(of_trial)?;
-        add_callers(&context);
-        let written = Arc::clone(&context.written);
-        let progress = Arc::new(recorder.with(|history| {
-            Progress::new(Arc::clone(&plan), &history.setup, probes.clone(), Arc::clone(&written))
-        }));
+        let (placement, addresses) = (Placement::of(&plan), bootstrap(&plan));
+        let progress =
+            Arc::new(recorder.with(|history| {
+                Progress::new(Arc::clone(&plan), &history.setup, Arc::clone(&real))
+            }));
         let nemesis = Arc::new(Nemesis::new(
             Arc::clone(&plan),
             machines.clone(),
@@ -228,96 +184,49 @@ impl Driver {
         ));
         recorder.watch(Arc::clone(&progress) as _);
         recorder.watch(Arc::clone(&nemesis) as _);
-        let apache = match plan.run.apache_kafka.as_deref().zip(directories.as_ref()) {
-            Some((release, directories)) => {
-                let config = broker_config(&plan);
-                let apache =
-                    add_apache_kafka(&plan, release, config, &machines, &placement, directories)
-                        .map_err(of_trial)?;
-                Some(Arc::new(apache))
-            }
-            None => {
-                // Scenario files and campaigns are checked against the same table before they get here.
-                add_brokers(&plan, &machines, &placement)
-                    .expect("the plan's broker settings are checked");
-                None
-            }
-        };
-        let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), written, apache.clone());
-        let tail = schedule.as_ref().map_or(Duration::ZERO, |it| it.tail);
-        add_clients(
-            &plan,
-            &machines,
-            &actors,
-            &addresses,
-            auditor.written(),
-            &context.schemas,
-            (&progress, schedule),
-        )
-        .expect("the plan's client settings are checked");
+        if create_topics.is_none() {
+            // Scenario files and campaigns are checked against the same table before they get here.
+            add_brokers(&plan, &machines, &placement)
+                .expect("the plan's broker settings are checked");
+        }
+        let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), real, create_topics);
+        add_clients(&plan, &machines, &actors, &addresses, &progress, schedule)
+            .expect("the plan's client settings are checked");
         let audit = audit_program(Arc::clone(&auditor), operations, &machines, &trial);
         machines.add(trial.clone(), audit);
-        Ok(Driver {
-            world,
-            plan,
-            machines,
-            actors,
-            nemesis,
-            progress,
-            auditor,
-            placement,
-            probes,
-            context,
-            sinks,
-            servers,
-            programs,
-            tail,
-            attributor,
-            trial,
-            apache,
-            scope: stage.scope(),
-            late,
-        })
+        Driver { world, plan, machines, progress, host, actors, nemesis, auditor, placement, trial }
     }
 
-    /// Runs the phases up to the event of an inspection, if that has one, and then its queries.
-    async fn phases_until_inspected(&self, inspector: &Arc<Inspector>) -> Ended<()> {
-        self.machines.recorder.watch(Arc::clone(inspector) as _);
-        let Inspection::At { queries, .. } = &inspector.inspection else {
-            return self.phases().await;
-        };
-        tokio::select! {
-            biased;
-            () = Arc::clone(inspector).reached() => {}
-            ended = self.phases() => return ended,
-        }
-        // The program is woken at the same instant, and needs no virtual time.
-        self.world.sleep(Duration::from_micros(1)).await;
-        for (index, query) in queries.iter().enumerate() {
-            let result = read_state(&self.programs, index, query).await;
-            inspector.inspected.lock().results.extend(result);
-        }
-        Err(TrialEnd::NoProgress { what: "a program was inspected".into() })
-    }
-
-    /// Runs all phases in turn.
-    async fn phases(&self) -> Ended<()> {
-        let limit = self.plan.limit().0;
+    /// Begins the load phase: starts the steps, the cluster and the operator.
+    pub fn start_cluster(&self) {
         self.record(TrialEvent::Phase { phase: Phase::Load });
         self.world.spawn(Box::pin(Arc::clone(&self.nemesis).run_timers()));
         for node in self.placement.controllers().chain(self.placement.brokers()) {
             self.machines.start(&node, None);
         }
         self.machines.start(&self.trial, None);
-        for name in self.plan.services.keys() {
-            self.machines.start(&name.as_str().into(), None);
+    }
+
+    /// Records the last events. `aborted` is the error of a phase.
+    pub fn finish(&self, aborted: Option<TrialEnd>) -> Driven {
+        self.record_log_histories();
+        if let Some(TrialEnd::NoProgress { what }) = &aborted {
+            self.record(TrialEvent::NoProgress { what: what.as_str().into() });
         }
-        self.await_topics().await.map_err(|what| TrialEnd::NoProgress { what })?;
-        self.start_servers().await?;
-        self.start_actors();
-        if let Some(scope) = self.scope {
-            return self.await_commands(scope).await;
+        let trace = self.world.trace();
+        Driven {
+            digest: Some(trace.digest()),
+            messages: trace.messages(),
+            kept: self.world.take_messages(),
+            unfired: self.nemesis.unfired(),
+            timelines: Some(self.progress.take_timelines()),
+            aborted,
         }
+    }
+
+    /// Runs all phases in turn, once the cluster and the actors have been started.
+    pub async fn phases(&self) -> Ended<()> {
+        let limit = self.plan.limit().0;
         let loaded = self.load(self.world.now() + limit).await?;
         self.record_stall(&loaded);
         if !self.plan.run.heal {
@@ -332,7 +241,7 @@ impl Driver {
             let drained = self.drain(limit, heals_by).await?;
             let deadline =
                 *servers_end_by.get_or_insert(self.world.now() + self.plan.idle_timeout());
-            if self.await_servers(deadline).await {
+            if self.host.await_servers(self, deadline).await {
                 continue;
             }
             self.record_stall(&drained);
@@ -351,112 +260,28 @@ impl Driver {
         }
     }
 
-    /// Waits until the plan's topics exist, if the brokers are Apache Kafka's.
-    async fn await_topics(&self) -> Result<(), String> {
-        let Some(apache) = &self.apache else { return Ok(()) };
-        let deadline = self.world.now() + CLUSTER_HEALS_WITHIN;
-        while self.world.now() < deadline {
-            if let Some(created) = apache.topics() {
-                return created.map_err(|error| error.to_string());
-            }
-            self.world.sleep(POLL_INTERVAL).await;
-        }
-        let ended = self.progress.with_timelines(|timelines| {
-            let failures = timelines.disk_failures.iter();
-            let firsts = failures.filter_map(|(node, it)| Some((it.changes().first()?, node)));
-            let ((_, error), node) = firsts.min()?;
-            Some(format!(". On {node} {}", error.as_ref()?))
-        });
-        Err(format!("Apache Kafka does not have the plan's topics{}", ended.unwrap_or_default()))
-    }
-
-    /// Starts each server once the one before it accepts connections, unless a fault keeps that one from it.
-    async fn start_servers(&self) -> Ended<()> {
-        let is_disturbed = || {
-            self.progress.has_faults()
-                && self.world.now() >= Instant::default() + CLUSTER_STARTS_WITHIN
-        };
-        for name in self.plan.servers.keys() {
-            // A web service is a client of Kafka too.
-            let is_called = self
-                .plan
-                .callers
-                .values()
-                .any(|it| it.call.0.parse().is_ok_and(|it: ServiceCall| it.service == *name));
-            while is_called
-                && !self.progress.has_cluster()
-                && self.world.now() < Instant::default() + CLUSTER_STARTS_WITHIN
-            {
-                self.world.sleep(POLL_INTERVAL).await;
-            }
-            self.machines.start(&name.as_str().into(), None);
-            let deadline = self.world.now() + SERVER_STARTS_WITHIN;
-            while !self.servers.has_listened(name) && !is_disturbed() {
-                self.check_servers((self.world.now() >= deadline).then_some(name))?;
-                self.world.sleep(POLL_INTERVAL).await;
-            }
-        }
-        self.check_servers(None)
-    }
-
-    /// Ends the trial if a server or a sink is misconfigured. `due` names one that should have been ready by now.
-    fn check_servers(&self, due: Option<&str>) -> Ended<()> {
-        self.add_late_servers();
-        let of_sinks = || self.sinks.iter().find_map(Sink::setup_error);
-        let error = self
-            .servers
-            .setup_error(due)
-            .or_else(of_sinks)
-            .or_else(|| self.progress.missing_peer(&self.machines, false));
-        error.map_or(Ok(()), |error| Err(self.fail_setup(error)))
-    }
-
-    /// Waits until no server has pending work, whose client may have given up on it. Returns true if one had some
-    /// for a while, since programs may react to its result. At the deadline it cuts that server off instead.
-    async fn await_servers(&self, deadline: Instant) -> bool {
-        let began = self.world.now();
-        while let Some(Pending { server, what }) = self.sinks.pending().await {
-            if self.world.now() >= deadline {
-                let Some(what) = what else { break };
-                let reason = cut_off_reason(&server, &what, IDLE_TIMEOUT_KEY);
-                self.sinks.iter().for_each(|sink| sink.on_cut_off(&server, &reason));
-                self.record(TrialEvent::CutOff {
-                    client: server,
-                    what: what.into(),
-                    key: IDLE_TIMEOUT_KEY.into(),
-                });
-                return false;
-            }
-            // Each look costs real time, and a standby usually waits until the deadline.
-            let intervals = if what.is_none() { 50 } else { 1 };
-            self.world.sleep(intervals * POLL_INTERVAL).await;
-        }
-        self.world.now() >= began + POLL_INTERVAL
-    }
-
-    /// Lets the sinks observe for the last time, and returns the states that expectations are about.
+    /// Returns the states that expectations are about.
     async fn inspect(&self, findings: &FinalState) -> Ended<Vec<FinalEvent>> {
-        if let Some(error) = self.sinks.finish().await {
-            return Err(self.fail_setup(error));
-        }
+        let mut of_host = self.host.final_states(self).await?;
         let mut states = Vec::new();
         for (expectation, state) in self.plan.final_states() {
-            let result = read_state(&self.programs, expectation, state).await;
-            let result =
-                result.unwrap_or_else(|| findings.state_of(&state.of, &self.context.schemas));
+            let result = of_host
+                .remove(&expectation)
+                .unwrap_or_else(|| findings.state_of(&state.of, &*self.progress.real));
             let result = result.map(Into::into).map_err(Into::into);
             states.push(FinalEvent::State { expectation, is_reference: false, result });
         }
         Ok(states)
     }
 
-    fn record(&self, event: impl Into<EventKind>) {
+    /// Records an event of the trial itself.
+    pub fn record(&self, event: impl Into<EventKind>) {
         self.machines.record(&self.trial, None, event);
     }
 
     /// Starts each client at its planned time. A real program also waits for the cluster to come up: it starts within a
     /// few virtual milliseconds, and many client libraries fail if no broker is listening.
-    fn start_actors(&self) {
+    pub fn start_actors(&self) {
         let Plan { producers, groups, readers, callers, .. } = &*self.plan;
         let producers = producers.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
         let groups = groups.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
@@ -494,38 +319,20 @@ impl Driver {
 
     /// Records why the trial stops waiting for clients with pending work.
     fn stop_waiting(&self, phase_end: &PhaseEnd) -> Ended<()> {
-        self.check_setup(matches!(phase_end, PhaseEnd::Quiescent | PhaseEnd::Stalled(_)))?;
+        self.host
+            .check_setup(self, matches!(phase_end, PhaseEnd::Quiescent | PhaseEnd::Stalled(_)))?;
         match phase_end {
             PhaseEnd::Limit(_) => self.cut_off(LIMIT_KEY),
             // Without a heal no log is read back, so the work of simulated clients is unknown anyway.
             PhaseEnd::End if self.plan.has_programs() => self.cut_off(END_KEY),
             PhaseEnd::Quiescent | PhaseEnd::Stalled(_) | PhaseEnd::End => {}
         }
-        self.progress.idle_events(&self.machines).into_iter().for_each(|it| self.record(it));
-        for (node, event) in self.progress.unseen_retries(&self.machines) {
-            self.machines.record(&node, None, event);
-        }
+        self.host.record_pending(self);
         Ok(())
     }
 
     fn cut_off(&self, key: &str) {
         self.progress.cut_offs(&self.machines, key).into_iter().for_each(|it| self.record(it));
-    }
-
-    /// Ends the trial if a real program is misconfigured. `is_final` is true once the trial has stopped waiting for it.
-    fn check_setup(&self, is_final: bool) -> Ended<()> {
-        self.check_servers(None)?;
-        let error = self
-            .progress
-            .missing_peer(&self.machines, is_final)
-            .or_else(|| self.progress.setup_error(&self.machines, is_final));
-        error.map_or(Ok(()), |error| Err(self.fail_setup(error)))
-    }
-
-    fn fail_setup(&self, (client, what): SetupError) -> TrialEnd {
-        self.record(TrialEvent::SetupFailed { client: client.clone(), what: what.as_str().into() });
-        let output = self.progress.last_output(&client);
-        TrialEnd::SetupFailed { client: client.to_string(), what, output }
     }
 
     /// Decides whether the phase ends although `open` is still pending; `None` if it continues.
@@ -550,7 +357,7 @@ impl Driver {
         if let End::At(at) = self.plan.run.end {
             let end = Instant::default() + at.0;
             while self.plan.has_programs() && self.world.now() + POLL_INTERVAL < end {
-                self.check_setup(false)?;
+                self.host.check_setup(self, false)?;
                 self.world.sleep(POLL_INTERVAL).await;
             }
             self.world.sleep_until(end).await;
@@ -560,7 +367,7 @@ impl Driver {
             return Ok(end);
         }
         loop {
-            self.check_setup(false)?;
+            self.host.check_setup(self, false)?;
             let now = self.world.now();
             let pending = self.progress.pending(&self.machines);
             let called = self.nemesis.is_done() && self.actors.all_triggered();
@@ -571,7 +378,7 @@ impl Driver {
                 }
             } else {
                 // Without a heal there is no drain, in which members linger.
-                let lingers = !self.plan.run.heal && self.progress.lingers(&self.machines);
+                let lingers = !self.plan.run.heal && self.host.lingers(self, Phase::Load);
                 // A step that never fired shows in the report.
                 if (called && !lingers) || now >= limit || self.progress.is_stalled(now) {
                     return Ok(PhaseEnd::Quiescent);
@@ -616,16 +423,15 @@ impl Driver {
     async fn drain(&self, limit: Instant, heals_by: Instant) -> Ended<PhaseEnd> {
         let mut settled_since = None;
         loop {
-            self.check_setup(false)?;
+            self.host.check_setup(self, false)?;
             let now = self.world.now();
             let pending = self.progress.pending(&self.machines);
             let pending = pending.or_else(|| self.progress.unsettled(&self.machines));
             let pending = pending.or_else(|| self.unhealed(heals_by));
             match pending {
                 None => {
-                    let window = notice_window(&self.plan, self.auditor.written());
-                    let lingers = (self.progress.lingers(&self.machines) || self.awaits_outputs())
-                        && now < limit;
+                    let window = notice_window(&self.plan, &*self.progress.real);
+                    let lingers = self.host.lingers(self, Phase::Drain) && now < limit;
                     let loaded = self
                         .progress
                         .with_timelines(|model| model.advance.last_group_load)
@@ -646,42 +452,17 @@ impl Driver {
         }
     }
 
-    /// True while outputs may come that no record is known to wait for: at the end of a serial run, for as long after a
-    /// trial if one with a proposed waiver is missing, and until the idle timeout if a total is short.
-    fn awaits_outputs(&self) -> bool {
-        let now = self.world.now();
-        let [input, output, progress] = self.progress.with_timelines(|it| {
-            let callers = it.requests.callers.values().map(|caller| caller.last_progress);
-            [
-                it.work.last_input,
-                it.work.last_output,
-                callers.fold(it.work.last_progress, Instant::max),
-            ]
-        });
-        let lacks_asked =
-            || self.attributor.as_ref().is_some_and(|it| it.lacks_asked(input.max(output)));
-        now < input + self.tail
-            || (now < input + super::serial::TAIL && lacks_asked())
-            || (now < progress + self.plan.idle_timeout() && self.is_short())
-    }
-
-    fn is_short(&self) -> bool {
-        self.deviations().contains(&Deviation::Shortfall)
-    }
-
-    /// Returns how the totals differ from the serial runs so far.
-    fn deviations(&self) -> Vec<Deviation> {
-        let changed = self.progress.with_timelines(|it| {
-            let callers = it.requests.callers.values().map(|caller| caller.last_progress);
-            callers.fold(it.work.last_input.max(it.work.last_output), Instant::max)
-        });
-        self.attributor.as_ref().map(|it| it.deviations(changed)).unwrap_or_default()
+    /// True if a total lacks some work so far.
+    pub fn is_short(&self) -> bool {
+        self.host.deviations(self).contains(&Deviation::Shortfall)
     }
 
     /// Describes what in the cluster has not healed yet; `None` after the deadline.
     fn unhealed(&self, heals_by: Instant) -> Option<String> {
-        let server = || self.servers.unready().map(|name| format!("{name} accepts no connections"));
-        self.progress.unhealed().or_else(server).filter(|_| self.world.now() < heals_by)
+        self.progress
+            .unhealed()
+            .or_else(|| self.host.unhealed())
+            .filter(|_| self.world.now() < heals_by)
     }
 
     async fn read_back(&self) -> Result<FinalState, String> {
@@ -794,7 +575,7 @@ impl Driver {
 
 /// Returns how long a dead member can go unnoticed: the longest session timeout of the plan's groups. A plan without
 /// faults has no dead members.
-fn notice_window(plan: &Plan, written: &Written) -> Duration {
+fn notice_window(plan: &Plan, real: &dyn RealClients) -> Duration {
     let mut actions = plan.steps.iter().map(|step| &step.action);
     // A real program that is stopped may end without leaving its group.
     let leaves = |action: &Action| matches!(action, Action::Stop { .. }) && !plan.has_programs();
@@ -803,5 +584,5 @@ fn notice_window(plan: &Plan, written: &Written) -> Duration {
     if is_probed || actions.all(|action| is_harmless(action) || leaves(action)) {
         return Duration::ZERO;
     }
-    longest_session(plan).max(written.longest_session())
+    longest_session(plan).max(real.longest_session())
 }

@@ -1,35 +1,45 @@
 //! Runs a trial in a new simulation on a new thread, and checks its history.
 
 use std::{
-    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
-    sync::{Arc, mpsc},
+    panic::resume_unwind,
+    sync::{Arc, OnceLock},
     thread,
     time::Duration,
 };
 
-use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
-use retrial_env::WallTime;
-use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder, Setup, TrialEvent};
-use retrial_kernel::Repeatability;
-use retrial_machines::{StartCaches, Tuning};
+use futures_util::future::LocalBoxFuture;
+use retrial_history::{FinalEvent, History, MachineEvent, Message, NodeName, Recorder, TrialEvent};
+use retrial_machines::Machines;
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
-use retrial_programs::{Inspected, Inspection, Inspector, Observations};
 use retrial_sim::{Crash, World, WorldOptions};
-use retrial_sinks::{Prepared, SetupError};
 use retrial_types::CoveragePoints;
+use retrial_verdicts::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
 
-use super::drive::{Driven, LateServers, Stage, Surroundings, drive};
-use super::{
-    attribute::Attributor,
-    chaos::expand,
-    links::link_options,
-    messages::named,
-    serial::{AllTerms, Learnt, learnt},
-    setup::setup,
-    snapshot::{Snapshot, snapshot},
-};
-use crate::workload::{Schedule, is_harmless};
+use super::drive::{Driven, Driver};
+use super::{chaos::expand, links::link_options, messages::named, setup::setup};
+use crate::workload::{Simulated, is_harmless};
+
+/// What a trial keeps besides its events. Each level includes the one before it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Recording {
+    /// Nothing.
+    Events,
+    /// The messages on its network.
+    Messages,
+    /// The system calls and libraries of real programs.
+    SystemCalls,
+}
+
+/// Runs a plan, as the variant with this name, with a seed.
+type Runner = fn(&Arc<Plan>, Option<&str>, u64, Recording) -> (Trial, Vec<Message>);
+
+/// Runs the plans that need more than the simulator, if this process can.
+pub static HOST: OnceLock<Runner> = OnceLock::new();
+
+/// The error of a build without a host.
+pub const NO_HOST: &str = "this build of Retrial has only the simulator. `check`, real programs, schemas and Apache Kafka need \
+    the Cargo feature `programs`, which is on by default and requires Linux";
 
 /// Enough stack for deeply nested futures, and for histories in a debug build.
 const STACK_BYTES: usize = 16 << 20;
@@ -37,7 +47,7 @@ const STACK_BYTES: usize = 16 << 20;
 /// Runs one trial on a new thread and checks it. The same plan and seed give the same trial, whatever else is running.
 /// The thread must be new, because the iteration order of hash maps depends on thread-local state.
 pub fn run_trial(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Trial {
-    run_on_new_thread(plan, variant, seed, WorldOptions::default(), Mode::default()).0
+    run(plan, variant, seed, Recording::Events).0
 }
 
 /// Like [`run_trial`], and also returns the network messages in the order in which they were sent.
@@ -46,190 +56,81 @@ pub fn run_trial_with_messages(
     variant: Option<&str>,
     seed: u64,
 ) -> (Trial, Vec<Message>) {
-    let options = WorldOptions { keeps_messages: true, ..WorldOptions::default() };
-    let (trial, messages, _) = run_on_new_thread(plan, variant, seed, options, Mode::default());
-    (trial, messages)
-}
-
-/// Like [`run_trial`], and also returns what the real programs asked of their environment.
-pub fn run_observed(plan: &Arc<Plan>, seed: u64) -> (Trial, Observations) {
-    let (trial, _, observations) =
-        run_on_new_thread(plan, None, seed, WorldOptions::default(), Mode::default());
-    (trial, observations)
-}
-
-/// Like [`run_observed`], for a plan with `run.discovery`. If a program connects to a server that the plan lacks, `supply` may
-/// return the plan with that server, which then starts.
-pub fn run_discovery(
-    plan: &Arc<Plan>,
-    seed: u64,
-    supply: &mut dyn FnMut(&Observations) -> Option<Plan>,
-) -> (Trial, Observations) {
-    let (sender, requests) = mpsc::channel();
-    let run = move || {
-        let mode = Mode { late: Some(LateServers::new(sender.clone())), ..Mode::default() };
-        let run = || run_on_new_thread(plan, None, seed, WorldOptions::default(), mode);
-        let result = catch_unwind(AssertUnwindSafe(run));
-        // A simulation that has crashed may never drop its sender.
-        let _ = sender.send(None);
-        result
-    };
-    thread::scope(|scope| {
-        let trial = scope.spawn(run);
-        requests
-            .into_iter()
-            .map_while(|request| request)
-            .for_each(|request| request.respond(supply));
-        let result = trial.join().and_then(|result| result);
-        let (trial, _, observations) = result.unwrap_or_else(|panic| resume_unwind(panic));
-        (trial, observations)
-    })
+    run(plan, variant, seed, Recording::Messages)
 }
 
 /// Like [`run_trial_with_messages`], and also keeps the system calls and libraries of real programs in the history.
 pub fn run_traced(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> (Trial, Vec<Message>) {
-    let options = WorldOptions { keeps_messages: true, ..WorldOptions::default() };
-    let (trial, messages, _) = run_on_new_thread(
-        plan,
-        variant,
-        seed,
-        options,
-        Mode { is_traced: true, ..Mode::default() },
-    );
-    (trial, messages)
+    run(plan, variant, seed, Recording::SystemCalls)
 }
 
-/// Runs a trial again, to look into its real programs. If the inspection ends it early, its verdicts mean nothing.
-pub fn run_inspected(plan: &Arc<Plan>, seed: u64, inspection: Inspection) -> (Trial, Inspected) {
-    let inspector = Inspector::new(inspection);
-    let mode = Mode { inspector: Some(Arc::clone(&inspector)), ..Mode::default() };
-    let (trial, ..) = run_on_new_thread(plan, None, seed, WorldOptions::default(), mode);
-    (trial, std::mem::take(&mut *inspector.inspected.lock()))
-}
-
-fn run_on_new_thread(
+fn run(
     plan: &Arc<Plan>,
     variant: Option<&str>,
     seed: u64,
-    options: WorldOptions,
-    mode: Mode,
-) -> (Trial, Vec<Message>, Observations) {
-    // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
-    let Learnt { terms, caches, .. } = learnt(plan, run_serially);
-    let mode = Mode { terms, caches, snapshot: snapshot(plan, run_commands), ..mode };
-    let plan = expand(plan, seed, |calm| run_trial(calm, None, seed).history);
-    spawn(&plan, variant, seed, options, mode)
+    recording: Recording,
+) -> (Trial, Vec<Message>) {
+    if let Some(run) = HOST.get().filter(|_| plan.needs_host()) {
+        return run(plan, variant, seed, recording);
+    }
+    let plan = &expand(plan, seed, |calm| run_trial(calm, None, seed).history);
+    let options =
+        WorldOptions { keeps_messages: recording != Recording::Events, ..WorldOptions::default() };
+    on_new_thread(plan, seed, || {
+        let drive = |machines| Box::pin(drive(Arc::clone(plan), machines)) as _;
+        simulate(
+            plan,
+            (variant, seed),
+            options,
+            Recorder::new(setup(plan)),
+            Box::new(drive),
+            &|_| {},
+        )
+    })
 }
 
-fn run_serially(
-    plan: &Arc<Plan>,
-    seed: u64,
-    schedule: Schedule,
-    start_time: Option<WallTime>,
-    caches: StartCaches,
-) -> Trial {
-    let mode = Mode {
-        caches,
-        schedule: Some(schedule),
-        snapshot: snapshot(plan, run_commands),
-        ..Mode::default()
-    };
-    spawn(plan, None, seed, WorldOptions { start_time, ..WorldOptions::default() }, mode).0
+async fn drive(plan: Arc<Plan>, machines: Machines) -> Driven {
+    if plan.needs_host() {
+        return Driven::not_set_up(&machines, ("trial".into(), NO_HOST.into()));
+    }
+    let driver = Driver::new(plan, machines, &Simulated, Arc::new(Simulated), None, None);
+    driver.start_cluster();
+    driver.start_actors();
+    driver.finish(driver.phases().await.err())
 }
 
-fn run_commands(plan: &Arc<Plan>, seed: u64, stage: Stage) -> (Trial, Observations) {
-    let mode = Mode { stage, ..Mode::default() };
-    let (trial, _, observations) = spawn(plan, None, seed, WorldOptions::default(), mode);
-    (trial, observations)
-}
-
-/// Describes a plan as the histories of its trials do. It makes the serial runs that the plan needs, unless they are cached.
-pub fn setup_of(plan: &Plan) -> Setup {
-    setup_with(plan, &learnt(plan, run_serially).terms)
-}
-
-fn setup_with(plan: &Plan, terms: &AllTerms) -> Setup {
-    let mut setup = setup(plan);
-    terms.iter().for_each(|(name, it)| it.describe(name, &mut setup));
-    setup
-}
-
-/// What a trial needs besides its plan and its world.
-#[derive(Default)]
-struct Mode {
-    terms: AllTerms,
-    caches: StartCaches,
-    /// Set if the trial is itself a serial run.
-    schedule: Option<Schedule>,
-    is_traced: bool,
-    /// The result of `[setup]`, which then decides the stage.
-    snapshot: Option<Arc<Snapshot>>,
-    stage: Stage,
-    late: Option<LateServers>,
-    inspector: Option<Arc<Inspector>>,
-}
-
-fn spawn(
-    plan: &Arc<Plan>,
-    variant: Option<&str>,
-    seed: u64,
-    options: WorldOptions,
-    mode: Mode,
-) -> (Trial, Vec<Message>, Observations) {
-    let tuning =
-        Tuning::new(plan, mode.caches.clone()).map_err(|error| ("trial".into(), error.to_string()));
+/// Calls `run` on a new thread, as [`simulate`] requires.
+pub fn on_new_thread<T: Send>(plan: &Plan, seed: u64, run: impl FnOnce() -> T + Send) -> T {
     thread::scope(|scope| {
         let trial = thread::Builder::new()
             .name(format!("{} seed {seed}", plan.name))
             .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, || run_here(plan, variant, seed, options, mode, tuning))
+            .spawn_scoped(scope, run)
             .expect("a thread can be spawned");
         // The simulator catches the panics of its machines; only the testbed itself can panic here.
         trial.join().unwrap_or_else(|panic| resume_unwind(panic))
     })
 }
 
-fn run_here(
+/// Runs `drive` in a new simulation on this thread, lets `amend` complete the history, and checks it.
+pub fn simulate<'a>(
     plan: &Arc<Plan>,
-    variant: Option<&str>,
-    seed: u64,
+    (variant, seed): (Option<&str>, u64),
     options: WorldOptions,
-    Mode { terms, schedule, is_traced, snapshot, stage, late, inspector, .. }: Mode,
-    tuning: Result<Tuning, SetupError>,
-) -> (Trial, Vec<Message>, Observations) {
-    let recorder = Recorder::new(setup_with(plan, &terms));
-    let attributor = Attributor::watch(plan, &terms, &recorder);
-    if is_traced {
-        recorder.keep_system_log();
-    }
-    let after_setup = snapshot.as_ref().map(|it| it.start_time(options.start_time));
-    let began = after_setup.or(options.start_time);
+    recorder: Recorder,
+    drive: Box<dyn FnOnce(Machines) -> LocalBoxFuture<'a, Driven> + 'a>,
+    amend: &dyn Fn(&mut History),
+) -> (Trial, Vec<Message>) {
     let standstill_limit = Some(standstill_limit(plan));
-    let options =
-        WorldOptions { link: link_options(plan), start_time: began, standstill_limit, ..options };
-    let stage = snapshot.as_ref().map_or(Ok(stage), |it| it.begin(&recorder));
-    let sinks = stage.and_then(|stage| {
-        Ok(Surroundings { sinks: Prepared::new(plan)?, stage, tuning: tuning?, late, inspector })
-    });
+    let options = WorldOptions { link: link_options(plan), standstill_limit, ..options };
     let (result, coverage) = CoveragePoints::during(|| {
-        World::run(seed, options, |world| {
-            drive(
-                world,
-                Arc::clone(plan),
-                seed,
-                sinks,
-                recorder.clone(),
-                schedule,
-                attributor.clone(),
-            )
-        })
+        World::run(seed, options, |world| drive(Machines::new(world, recorder.clone())))
     });
-    let (mut driven, crash) = match result {
+    let (driven, crash) = match result {
         Ok(driven) => (driven, None),
         Err(crash) if crash.is_standstill => (stood_still(&crash, &recorder), None),
         Err(crash) => (Driven::default(), Some(crash)),
     };
-    snapshot.inspect(|it| it.explain(&mut driven));
     if let Some(crash) = &crash {
         let node: NodeName = crash.machine.as_deref().unwrap_or("trial").into();
         let at = recorder.with(|history| history.events.last().map_or(0, |event| event.at));
@@ -240,8 +141,7 @@ fn run_here(
         record_references(plan, seed, &recorder);
     }
     let mut history = recorder.finish();
-    driven.written.describe(&mut history.setup);
-    attributor.inspect(|it| it.finish(&mut history));
+    amend(&mut history);
     let timelines = driven.timelines.unwrap_or_else(|| Timelines::new(&history.setup));
     let model = Model::with(&history, timelines);
     let CheckResults { expectation_results: judgements, broken, hangs, reached } =
@@ -259,9 +159,9 @@ fn run_here(
         history,
         coverage_points: coverage,
         reached,
-        has_random_addresses: has_random_addresses(plan),
+        has_random_addresses: false,
     };
-    (trial, named(&driven.kept), driven.observations)
+    (trial, named(&driven.kept))
 }
 
 /// Returns how often tasks may be polled while time stands still. Without latency, a plan's whole work may take no time.
@@ -294,11 +194,6 @@ fn stood_still(crash: &Crash, recorder: &Recorder) -> Driven {
         TrialEvent::NoProgress { what: what.as_str().into() },
     );
     Driven { aborted: Some(TrialEnd::NoProgress { what }), ..Driven::default() }
-}
-
-fn has_random_addresses(plan: &Plan) -> bool {
-    (plan.has_programs() || plan.run.apache_kafka.is_some())
-        && matches!(retrial_kernel::check_host(), Ok(Repeatability::RandomAddresses))
 }
 
 /// Runs the trial without its faults if an expectation refers to that, and records its final states.

@@ -13,7 +13,8 @@ use retrial_plan::{
     ReaderPlan,
 };
 
-pub(super) fn setup(plan: &Plan) -> Setup {
+/// Describes a plan for checkers.
+pub fn setup(plan: &Plan) -> Setup {
     let broker = broker_config(plan);
     let defaults = broker.topic_defaults;
     let groups = plan
@@ -86,7 +87,7 @@ fn printed_inputs(plan: &Plan) -> IndexMap<Arc<str>, Vec<Arc<str>>> {
 }
 
 /// Returns the longest session timeout of a simulated member.
-pub(super) fn longest_session(plan: &Plan) -> Duration {
+pub fn longest_session(plan: &Plan) -> Duration {
     let simulated = plan.groups.iter().filter(|(_, group)| !group.is_program());
     let configs = simulated.filter_map(|(name, group)| group.client_configs(name).ok());
     let deployed = plan.steps.iter().filter_map(|step| {
@@ -103,7 +104,8 @@ pub(super) fn longest_session(plan: &Plan) -> Duration {
     sessions.max().unwrap_or_default()
 }
 
-pub(super) fn broker_config(plan: &Plan) -> BrokerConfig {
+/// Returns the settings of the brokers.
+pub fn broker_config(plan: &Plan) -> BrokerConfig {
     read(BrokerConfig::from_settings(&settings(Side::Broker, &plan.cluster.config)))
 }
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Checker, Trial, TrialEnd, Verdict};
 use retrial_history::{
     ClientEvent, EventKind, FaultKind, FinalEvent, LogChange, Loss, MachineEvent, PartitionChange,
     PositionReason, TrialEvent,
 };
 use retrial_plan::{Controllers, Guarantee, Plan};
+use retrial_verdicts::{Checker, Trial, TrialEnd, Verdict};
 
 use super::{run_trial, tests::plan_of};
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use retrial_checker::Trial;
 use retrial_plan::Plan;
+use retrial_verdicts::Trial;
 
 use super::run_trial;
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use retrial_checker::TrialEnd;
 use retrial_history::{
     EventKind, FinalEvent, GroupChange, LoggedRecord, MachineEvent, Outcome, ProgramEvent,
     TrialEvent,
@@ -10,6 +9,7 @@ use retrial_history::{
 use retrial_plan::Plan;
 use retrial_scenario::Scenario;
 use retrial_types::SortedSet;
+use retrial_verdicts::TrialEnd;
 
 use super::run_trial;
 
@@ -175,33 +175,6 @@ fn retention_of_old_timestamps_is_no_loss() {
     let log = cleaned("delete", &format!("timestamp = '{{sample}}'\nsamples = [{old}, {new}]"));
     assert!(log.len() < 40);
     assert_eq!(log.last().unwrap().timestamp.0, 1_767_225_600_900);
-}
-
-#[test]
-fn records_with_a_schema_are_decoded_for_the_history_and_the_final_state() {
-    let plan = plan_of(
-        r#"
-scenario = 1
-title = "a trial"
-expect = [{ of = "orders", result = "0|{\"count\":2}\n1|{\"count\":1}" }]
-services.registry.kind = "schema-registry"
-[topics.orders]
-[producers.shop]
-topic = "orders"
-records = 3
-key = "{i%2}"
-key-format = { schema = "key.avsc", files = { "key.avsc" = '"int"' } }
-value = '{"count": {i}}'
-value-format = { schema = "a.proto", files = { "a.proto" = "message A { optional int32 count = 1; }" } }
-"#,
-    );
-    let trial = run_trial(&plan, None, 1);
-    assert!(trial.passed(), "{:?}", trial.expectation_results);
-    let last = trial.history.events.iter().rev().find_map(|event| match event.kind.program()? {
-        ProgramEvent::Serialised { record, content } => Some(format!("{record}: {content}")),
-        _ => None,
-    });
-    assert_eq!(last.unwrap(), r#"shop#2: key 0, value {"count":2}"#);
 }
 
 #[test]

@@ -5,16 +5,13 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use retrial_apache::Apache;
 use retrial_client::{Admin, AdminConfig, ClientError, Consumer, ConsumerRecord};
 use retrial_config::{ConsumerConfig, IsolationLevel};
 use retrial_env::{Address, Env, Lock};
 use retrial_history::{AppendedRecord, LoggedRecord, NodeName, key_text};
 use retrial_machines::{Archive, Machines, Program, is_internal};
 use retrial_plan::{Action, Plan};
-use retrial_sinks::SharedSchemas;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
-use retrial_wire::Written;
 use tokio::sync::{Notify, mpsc};
 
 use super::{consume::stored, observe::ClientRecorder, operator};
@@ -41,7 +38,11 @@ impl FinalState {
     ///
     /// # Errors
     /// Fails if not all of its partitions could be read.
-    pub(crate) fn state_of(&self, topic: &str, schemas: &SharedSchemas) -> Result<String, String> {
+    pub(crate) fn state_of(
+        &self,
+        topic: &str,
+        real: &dyn super::RealClients,
+    ) -> Result<String, String> {
         if let Some(partition) = self.leaderless.iter().find(|it| it.topic.as_str() == topic) {
             return Err(format!("{partition} has no leader"));
         }
@@ -53,9 +54,7 @@ impl FinalState {
         if values.contains_key(&[][..]) {
             return Err(format!("{topic} has records without a key. Inspect it with a `command`"));
         }
-        let decoded = values.iter().map(|(key, value)| {
-            schemas.decode(topic, key, value).or(key, value).map(<[u8]>::to_vec)
-        });
+        let decoded = values.iter().map(|(key, value)| real.decode(topic, [key, value]));
         let mut pairs: Vec<_> = decoded.collect();
         pairs.sort();
         Ok(pairs.iter().map(|[key, value]| format!("{}|{}\n", text(key), text(value))).collect())
@@ -67,9 +66,9 @@ pub(crate) struct Auditor {
     plan: Arc<Plan>,
     bootstrap: Vec<Address>,
     /// The records of real programs.
-    written: Arc<Written>,
-    /// The nodes of Apache Kafka, which lack the plan's topics at first.
-    apache: Option<Arc<Apache>>,
+    real: Arc<dyn super::RealClients>,
+    /// Runs first, if the cluster lacks the plan's topics.
+    create_topics: Option<Program>,
     requested: Notify,
     done: Notify,
     /// Partitions that cannot be read.
@@ -81,24 +80,19 @@ impl Auditor {
     pub(crate) fn new(
         plan: Arc<Plan>,
         bootstrap: Vec<Address>,
-        written: Arc<Written>,
-        apache: Option<Arc<Apache>>,
+        real: Arc<dyn super::RealClients>,
+        create_topics: Option<Program>,
     ) -> Arc<Self> {
         Arc::new(Auditor {
             plan,
             bootstrap,
-            written,
-            apache,
+            real,
+            create_topics,
             requested: Notify::new(),
             done: Notify::new(),
             leaderless: Lock::default(),
             findings: Lock::default(),
         })
-    }
-
-    /// Returns what is known of the records of real programs.
-    pub(crate) fn written(&self) -> &Arc<Written> {
-        &self.written
     }
 
     /// Returns the workload's records in the archived batches, in the order of their appends.
@@ -110,7 +104,7 @@ impl Auditor {
         let mut appended = Vec::new();
         for (append, batch) in &archive.batches {
             for record in batch.records().into_iter().flatten().map_while(Result::ok) {
-                let id = self.written.identify(partition, (&record).into());
+                let id = self.real.identify(partition, (&record).into());
                 appended.extend(id.map(|id| AppendedRecord {
                     append: *append,
                     offset: record.offset,
@@ -211,14 +205,14 @@ impl Auditor {
                 records.push(LoggedRecord {
                     partition: partition.clone(),
                     offset: record.offset,
-                    id: self.written.identify(partition, stored(record)),
+                    id: self.real.identify(partition, stored(record)),
                     key: record.key.as_deref().map(key_text),
                     timestamp: record.timestamp,
                 });
             }
         })
         .await?;
-        if self.plan.has_transactions() || self.written.has_transactions() {
+        if self.plan.has_transactions() || self.real.have_transactions() {
             let mut consumer = self.committed_reader(env, "audit-stable")?;
             findings.last_stable = consumer.end_offsets(&partitions).await?;
         }
@@ -226,7 +220,7 @@ impl Auditor {
         let planned = self.plan.groups.iter();
         let mut groups: Vec<_> =
             planned.map(|(name, group)| (name.clone(), self.plan.topics_of(group))).collect();
-        let further = self.written.extra_groups().into_iter();
+        let further = self.real.extra_groups().into_iter();
         groups.extend(further.filter(|(name, _)| !self.plan.groups.contains_key(name)));
         for (name, topics) in &groups {
             let mut of_group = partitions.clone();
@@ -298,14 +292,14 @@ pub(crate) fn audit_program(
 ) -> Program {
     let recorder = ClientRecorder::new(machines.clone(), node.clone());
     let operations = Arc::new(tokio::sync::Mutex::new(operations));
-    Arc::new(move |env, _start| {
+    Arc::new(move |env, start| {
         let auditor = Arc::clone(&auditor);
         let operations = Arc::clone(&operations);
         let recorder = recorder.clone();
         Box::pin(async move {
             let mut operations = operations.lock().await;
-            if let Some(apache) = &auditor.apache {
-                apache.create_topics(&env).await;
+            if let Some(create_topics) = &auditor.create_topics {
+                create_topics(env.clone(), start).await;
             }
             loop {
                 let operation = tokio::select! {

@@ -11,10 +11,9 @@ use retrial_client::{ClientError, Consumer, ConsumerRecord, OffsetsByPartition};
 use retrial_config::{ClientLibrary, ConsumerConfig};
 use retrial_env::{Address, Env, Instant};
 use retrial_history::{ClientEvent, Delivery, PositionReason, ProgramEvent, TransactionResult};
-use retrial_machines::{Exit, Program};
+use retrial_machines::{Exit, Program, Stored};
 use retrial_plan::{App, CommitEvery, LoopStep, OnError, SeekTo};
 use retrial_types::{Offset, TopicPartition};
-use retrial_wire::{Stored, Written};
 use tokio::sync::mpsc;
 
 use super::handle::{Handler, Output, PolledRecord, Thrown};
@@ -54,7 +53,7 @@ pub(super) struct ConsumerApp {
     pub recorder: ClientRecorder,
     pub control: Arc<Control>,
     /// Identifies the records of real programs.
-    pub written: Arc<Written>,
+    pub real: Arc<dyn super::RealClients>,
 }
 
 /// The action after a step of the loop.
@@ -480,7 +479,7 @@ async fn work(mut handler: Handler, mut records: mpsc::UnboundedReceiver<PolledR
 
 impl ConsumerApp {
     fn delivery(&self, partition: &TopicPartition, record: &ConsumerRecord) -> Delivery {
-        let id = self.written.identify(partition, stored(record));
+        let id = self.real.identify(partition, stored(record));
         Delivery { partition: partition.clone(), offset: record.offset, record: id }
     }
 

@@ -14,10 +14,9 @@ use retrial_config::ProducerConfig;
 use retrial_env::{Address, Env, Instant, Lock, WallTime};
 use retrial_history::{ProgramEvent, RecordId, TransactionResult};
 use retrial_machines::{Exit, Program, sample};
-use retrial_payloads::{Generated, Generator};
+use retrial_plan::payloads::{Generated, Generator};
 use retrial_plan::{AwaitSend, OnSendError, ProducerExit, ProducerPlan};
 use retrial_protocol::batch::RecordHeader;
-use retrial_sinks::SharedSchemas;
 use retrial_types::{Timestamp, TopicName};
 
 use super::pace::Backoff;
@@ -29,8 +28,7 @@ pub(super) struct ProducerApp {
     pub plan: ProducerPlan,
     pub topic: TopicName,
     pub generator: Generator,
-    /// `None` unless it uses a schema.
-    pub schemas: Option<SharedSchemas>,
+    pub real: Arc<dyn super::RealClients>,
     pub config: ProducerConfig,
     pub bootstrap: Vec<Address>,
     pub recorder: ClientRecorder,
@@ -272,10 +270,10 @@ impl Run {
             }
             self.uncommitted.push(id.clone());
         }
-        if let Some(schemas) = &self.app.schemas {
+        if self.app.plan.has_schema() {
             let [key, value] =
                 [&record.key, &record.value].map(|it| it.as_deref().unwrap_or_default());
-            if let Some(event) = schemas.decode(&self.app.plan.topic, key, value).event(&id) {
+            if let Some(event) = self.app.real.describe(&id, &self.app.plan.topic, [key, value]) {
                 self.app.recorder.record(None, event);
             }
         }
@@ -306,30 +304,7 @@ impl Run {
     }
 }
 
-pub(crate) fn header(name: String, value: String) -> RecordHeader {
+/// Returns a record header.
+pub fn header(name: String, value: String) -> RecordHeader {
     RecordHeader { key: StrBytes::from_string(name), value: Some(value.into()) }
-}
-
-/// Returns the key of each of the first records of a simulated producer, and the partition to which a `send` step would send it if the topic
-/// had this many; `None` if a record cannot be made.
-pub fn keys_and_partitions(
-    plan: &retrial_plan::Plan,
-    name: &str,
-    records: u64,
-    partitions: i32,
-) -> Option<Vec<(Vec<u8>, i32)>> {
-    let producer = plan.producers.get(name)?;
-    let generator =
-        Generator::new(name, producer, &mut retrial_payloads::Schemas::new(plan).ok()?).ok()?;
-    let all = (0..records).map(|number| {
-        let key = generator.generate(number, i64::from(u32::MAX) << 8).ok()?.key;
-        let hashed = key
-            .as_ref()
-            .and_then(|it| retrial_client::partition_for_key(producer.client, it, partitions));
-        Some((
-            key.unwrap_or_default(),
-            producer.partition.or(hashed).unwrap_or(number as i32 % partitions),
-        ))
-    });
-    all.collect()
 }

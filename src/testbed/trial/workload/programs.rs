@@ -6,8 +6,6 @@ use retrial_config::{ConfigError, ConsumerConfig, ProducerConfig, ProducerPolicy
 use retrial_env::Address;
 use retrial_machines::{Machines, Program};
 use retrial_plan::{GroupPlan, Plan, Span};
-use retrial_sinks::SharedSchemas;
-use retrial_wire::Written;
 
 use super::consume::{self, ConsumerApp, Reads};
 use super::produce::{self, ProducerApp};
@@ -23,9 +21,8 @@ pub(crate) fn add_clients(
     machines: &Machines,
     actors: &Actors,
     bootstrap: &[Address],
-    written: &Arc<Written>,
-    schemas: &SharedSchemas,
-    (progress, schedule): (&Arc<Progress>, Option<Schedule>),
+    progress: &Arc<Progress>,
+    schedule: Option<Schedule>,
 ) -> Result<(), Vec<ConfigError>> {
     let pacer = schedule.map(|schedule| Arc::new(Pacer::new(plan, schedule, progress)));
     let stories = Stories::of(plan, progress);
@@ -35,8 +32,8 @@ pub(crate) fn add_clients(
             name: name.as_str().into(),
             plan: producer.clone(),
             topic: producer.topic.as_str().into(),
-            generator: schemas.generator(name, producer),
-            schemas: producer.has_schema().then(|| schemas.clone()),
+            generator: progress.real.generator(name, producer),
+            real: Arc::clone(&progress.real),
             config: ProducerConfig { policy, ..producer.client_config(name)? },
             bootstrap: bootstrap.to_vec(),
             recorder: ClientRecorder::new(machines.clone(), name.as_str().into()),
@@ -72,7 +69,7 @@ pub(crate) fn add_clients(
             bootstrap: bootstrap.to_vec(),
             recorder: ClientRecorder::new(machines.clone(), member.as_str().into()),
             control: actors.control(member),
-            written: Arc::clone(written),
+            real: Arc::clone(&progress.real),
         };
         add(machines, member, consume::program(Arc::new(app)), group.app.restart_after);
     }
@@ -89,7 +86,7 @@ pub(crate) fn add_clients(
             bootstrap: bootstrap.to_vec(),
             recorder: ClientRecorder::new(machines.clone(), name.as_str().into()),
             control: actors.control(name),
-            written: Arc::clone(written),
+            real: Arc::clone(&progress.real),
         };
         add(machines, name, consume::program(Arc::new(app)), reader.app.restart_after);
     }

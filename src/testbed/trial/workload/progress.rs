@@ -1,32 +1,103 @@
 //! Feeds the model while a trial runs, and detects from it when the trial has become quiescent.
 
 mod account;
-mod programs;
 mod rounds;
-mod setup_errors;
 
 use std::{sync::Arc, time::Duration};
 
 use retrial_env::{Instant, Lock};
-use retrial_history::{Event, NodeName, Setup, TrialEvent, Watcher};
-use retrial_machines::{Machines, Status};
+use retrial_history::{Event, NodeName, ProgramEvent, RecordId, Setup, TrialEvent, Watcher};
+use retrial_machines::{Machines, Status, Stored};
 use retrial_model::{BrokerState, END, Timelines};
-use retrial_plan::{Action, ClientLibrary, Plan, Start};
-use retrial_programs::Probes;
+use retrial_plan::payloads::{Generator, NoSchemas};
+use retrial_plan::{Action, ClientLibrary, Plan, ProducerPlan, Start};
 use retrial_types::{SortedMap, SortedSet, TopicPartition};
-use retrial_wire::Written;
 
-use self::account::{Account, Log};
-pub(crate) use self::programs::IDLE_TIMEOUT_KEY;
+pub use self::account::Account;
+use self::account::Log;
 use super::{remainder::transaction_wait, stall::StallTimeout};
 
+/// What the workload needs to know about real clients, and the history does not show.
+#[allow(unused_variables)]
+pub trait RealClients: Send + Sync {
+    /// Returns the identity of a record that was read from a log, whoever wrote it.
+    fn identify(&self, partition: &TopicPartition, record: Stored<'_>) -> Option<RecordId> {
+        record.header()
+    }
+
+    /// Returns the generator of a simulated producer, in the formats that they read.
+    fn generator(&self, name: &str, producer: &ProducerPlan) -> Generator {
+        Generator::new(name, producer, &mut NoSchemas).expect("the plan's producers are checked")
+    }
+
+    /// Returns a key and a value, as JSON if they are in such a format.
+    fn decode(&self, topic: &str, record: [&[u8]; 2]) -> [Vec<u8>; 2] {
+        record.map(<[u8]>::to_vec)
+    }
+
+    /// Returns the event that shows such a key and value in the history.
+    fn describe(&self, id: &RecordId, topic: &str, record: [&[u8]; 2]) -> Option<ProgramEvent> {
+        None
+    }
+
+    /// True if this one has fetched with `isolation.level=read_committed`.
+    fn reads_committed(&self, client: &str) -> bool {
+        false
+    }
+
+    /// True if any has used a transactional id.
+    fn have_transactions(&self) -> bool {
+        false
+    }
+
+    /// Returns the groups that they use besides the declared ones, each with its topics.
+    fn extra_groups(&self) -> Vec<(String, Vec<String>)> {
+        Vec::new()
+    }
+
+    /// Returns the longest session timeout that they have requested.
+    fn longest_session(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// Called after each event of one of them. It must not record.
+    fn on_event(&self, account: &Account, node: &NodeName) {}
+
+    /// Describes the work that one has pending, apart from records that its group has not received yet.
+    fn pending_work(
+        &self,
+        progress: &Progress,
+        account: &Account,
+        node: &str,
+        machines: &Machines,
+    ) -> Option<String> {
+        None
+    }
+
+    /// True for a producer that is still running, but need not be waited for.
+    fn has_sent_all(
+        &self,
+        progress: &Progress,
+        account: &Account,
+        node: &str,
+        machines: &Machines,
+    ) -> bool {
+        false
+    }
+}
+
+/// Stands for the real parts of a trial that has none.
+pub(crate) struct Simulated;
+
+impl RealClients for Simulated {}
+
 /// The state of the trial so far.
-pub(crate) struct Progress {
-    plan: Arc<Plan>,
-    account: Lock<Account>,
+#[allow(missing_docs)]
+pub struct Progress {
+    pub plan: Arc<Plan>,
+    pub account: Lock<Account>,
+    pub(crate) real: Arc<dyn RealClients>,
     transactions: Transactions,
-    probes: Probes,
-    written: Arc<Written>,
     stall_timeout: StallTimeout,
 }
 
@@ -40,12 +111,7 @@ struct Transactions {
 }
 
 impl Progress {
-    pub(crate) fn new(
-        plan: Arc<Plan>,
-        setup: &Setup,
-        probes: Probes,
-        written: Arc<Written>,
-    ) -> Self {
+    pub(crate) fn new(plan: Arc<Plan>, setup: &Setup, real: Arc<dyn RealClients>) -> Self {
         let committed = setup.groups.iter().filter(|(_, group)| group.read_committed);
         let committed_only = committed.map(|(name, _)| name.clone()).collect();
         let transactions = Transactions {
@@ -55,17 +121,22 @@ impl Progress {
         };
         let account = Account::new(&plan, setup);
         let stall_timeout = StallTimeout::of(&plan);
-        Progress { plan, account: Lock::new(account), transactions, probes, written, stall_timeout }
+        Progress { plan, account: Lock::new(account), transactions, real, stall_timeout }
     }
 
     /// Returns the logs that show what a group, a reader or a real consumer can read, if the trial has transactions.
-    fn log<'a>(&self, account: &Account, reader: &str, machines: &'a Machines) -> Option<Log<'a>> {
+    pub fn log<'a>(
+        &self,
+        account: &Account,
+        reader: &str,
+        machines: &'a Machines,
+    ) -> Option<Log<'a>> {
         account.has_transactions().then(|| {
             // Only its requests show the isolation level of a real program.
             let mut members = self.plan.groups.get(reader).into_iter().flat_map(|it| &it.members);
             let committed = self.transactions.committed_only.contains(reader)
-                || self.written.reads_committed(reader)
-                || members.any(|member| self.written.reads_committed(member));
+                || self.real.reads_committed(reader)
+                || members.any(|member| self.real.reads_committed(member));
             Log { machines, committed }
         })
     }
@@ -126,7 +197,7 @@ impl Progress {
         });
         let mut clients = SortedMap::new();
         for (name, what) in self.pending_clients(&account, machines).chain(unsettled) {
-            if self.has_sent_all(&account, name, machines) {
+            if self.real.has_sent_all(self, &account, name, machines) {
                 continue;
             }
             let members = self.plan.groups.get(name).map(|group| group.members.clone());
@@ -142,6 +213,12 @@ impl Progress {
             key: key.into(),
         });
         events.collect()
+    }
+
+    /// True if the plan has real programs, and nothing has made progress for `run.idle-timeout`.
+    pub fn is_idle(&self, account: &Account, now: Instant) -> bool {
+        let last = account.last_change().max(account.last_work());
+        self.plan.has_programs() && now >= last + self.plan.idle_timeout()
     }
 
     /// True if the plan has real programs, and their idle timeout has not passed.
@@ -216,13 +293,20 @@ impl Progress {
     }
 
     /// Returns the work that a group has pending once it has started.
-    fn group_pending(&self, account: &Account, name: &str, machines: &Machines) -> Option<String> {
+    pub fn group_pending(
+        &self,
+        account: &Account,
+        name: &str,
+        machines: &Machines,
+    ) -> Option<String> {
         let log = self.log(account, name, machines);
         let group = &self.plan.groups[name];
         let mut members = group.members.iter();
         account
             .group_pending(name, &self.plan, machines, log)
-            .or_else(|| members.find_map(|member| self.pending_work(account, member, machines)))
+            .or_else(|| {
+                members.find_map(|member| self.real.pending_work(self, account, member, machines))
+            })
             .or_else(|| account.unassigned(group, &self.plan, machines))
     }
 
@@ -236,7 +320,7 @@ impl Progress {
 
     /// Describes why a group has not settled: it is rebalancing, or a live member is leaving or missing from the latest
     /// generation. A crashed member stays in its group until its session expires.
-    fn group_unsettled(
+    pub fn group_unsettled(
         &self,
         account: &Account,
         name: &str,
@@ -271,12 +355,12 @@ impl Progress {
     }
 
     /// True if a step has injected a fault.
-    pub(crate) fn has_faults(&self) -> bool {
+    pub fn has_faults(&self) -> bool {
         self.account.lock().first_fault.is_some()
     }
 
     /// True if the plan's brokers are serving and its topics exist.
-    pub(crate) fn has_cluster(&self) -> bool {
+    pub fn has_cluster(&self) -> bool {
         self.with_timelines(|Timelines { brokers, partitions, .. }| {
             let serving = brokers.values().filter(|it| it.now() == Some(&BrokerState::Serving));
             serving.count() >= self.plan.cluster.brokers as usize
@@ -285,7 +369,7 @@ impl Progress {
     }
 
     /// Calls `read` with the state of the cluster and its clients. `read` must not record.
-    pub(crate) fn with_timelines<T>(&self, read: impl FnOnce(&Timelines) -> T) -> T {
+    pub fn with_timelines<T>(&self, read: impl FnOnce(&Timelines) -> T) -> T {
         read(&self.account.lock().timelines)
     }
 
@@ -329,12 +413,8 @@ impl Watcher for Progress {
     fn observe(&self, event: &Event) {
         let mut account = self.account.lock();
         account.apply(event);
-        let node = &event.node;
-        if account.work.programs.contains_key(node)
-            && !account.awaited_topics.contains_key(node)
-            && account.last_receipt(node).is_some()
-        {
-            account.awaited_topics.insert(node.clone(), self.written.unknown_topics(node));
+        if account.work.programs.contains_key(&event.node) {
+            self.real.on_event(&account, &event.node);
         }
     }
 }

@@ -19,7 +19,7 @@ const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 const MAX_SILENCES: u32 = 8;
 
 /// When the records of a serial run are sent.
-pub(crate) struct Schedule {
+pub struct Schedule {
     /// The producer and the number of each record.
     pub order: Vec<(String, u64)>,
     /// How long the programs run without input before the first record.

@@ -39,12 +39,12 @@ struct Rounds {
     commits: Option<bool>,
 }
 
-impl Driver {
+impl Driver<'_> {
     /// Runs until no step waits for a milestone. Returns `None` if other steps are left for the load.
     pub(super) async fn rounds(&self, limit: Instant) -> Ended<Option<PhaseEnd>> {
         let mut rounds = Rounds::default();
         while self.nemesis.has_milestones() {
-            self.check_setup(false)?;
+            self.host.check_setup(self, false)?;
             let now = self.world.now();
             if now >= limit {
                 return self.phase_end("steps are left", limit);
@@ -78,9 +78,7 @@ impl Driver {
             return if has_given_up { Next::Record(GaveUp) } else { Next::Wait };
         }
         if progress.has_timed_out(now) {
-            for (node, hang) in progress.hangs(machines, self.is_short()) {
-                machines.record(&node, None, hang);
-            }
+            self.host.record_hangs(self);
             return Next::End;
         }
         let is_silent =
@@ -95,7 +93,7 @@ impl Driver {
             let is_over = is_restored && (!nemesis.is_armed() || is_committed());
             let is_due = is_over || (is_silent && !self.is_short());
             return match is_due {
-                true if self.deviations().contains(&Deviation::Stale) => Next::End,
+                true if self.host.deviations(self).contains(&Deviation::Stale) => Next::End,
                 true => Next::Record(CaughtUp),
                 false => Next::Wait,
             };
@@ -113,7 +111,7 @@ impl Driver {
         if progress.with_timelines(|it| it.work.last_input) > Instant::default() {
             rounds.commits.get_or_insert(is_committed);
         }
-        if self.has_lost_a_program() || !self.deviations().is_empty() {
+        if self.has_lost_a_program() || !self.host.deviations(self).is_empty() {
             Next::End
         } else {
             Next::Record(Quiescent)

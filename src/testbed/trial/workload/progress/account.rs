@@ -5,26 +5,23 @@ use std::{borrow::Cow, cell::RefCell, ops::Deref, sync::Arc};
 use retrial_env::Instant;
 use retrial_history::{Event, EventId, NodeName, Setup};
 use retrial_machines::Machines;
-use retrial_model::{END, Timelines, machine_of};
-use retrial_plan::{ClientLibrary, GroupPlan, Plan};
+use retrial_model::{END, Timelines, extra_name, machine_of};
+use retrial_plan::{ClientLibrary, GroupPlan, Plan, is_changelog};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use crate::workload::{healing::unhealed, remainder::Remainder};
 
 /// The model of a trial so far, to which it dereferences, and what the runner knows besides.
 #[derive(Default)]
-pub(super) struct Account {
+pub struct Account {
+    /// The model so far.
     pub timelines: Timelines,
     /// The topics that each group reads.
     pub subscriptions: SortedMap<Arc<str>, Vec<Arc<str>>>,
-    /// Until when real programs are watched for duplicates.
-    pub lingers_until: Instant,
     /// When the first step fired that can make a program fail.
     pub first_fault: Option<Instant>,
     /// When the heal phase ended a fault.
     pub healed: Instant,
-    /// The nonexistent topics that each real program requested before its first record, to which it evidently subscribes.
-    pub awaited_topics: SortedMap<NodeName, Vec<String>>,
     /// True if the trial runs in rounds, which wait for commits themselves.
     pub has_rounds: bool,
     plans_transactions: bool,
@@ -36,7 +33,7 @@ pub(super) struct Account {
 
 /// Access to the logs of a trial with transactions.
 #[derive(Clone, Copy)]
-pub(super) struct Log<'a> {
+pub struct Log<'a> {
     pub machines: &'a Machines,
     /// True if the consumers get only committed records.
     pub committed: bool,
@@ -149,11 +146,7 @@ impl Account {
     }
 
     /// Returns an additional group whose current generation lacks the member's process.
-    pub(super) fn left_additional<'g>(
-        &self,
-        group: &'g GroupPlan,
-        member: &str,
-    ) -> Option<&'g String> {
+    pub fn left_additional<'g>(&self, group: &'g GroupPlan, member: &str) -> Option<&'g String> {
         group
             .additional_groups
             .keys()
@@ -197,7 +190,7 @@ impl Account {
     }
 
     /// Returns the generation that the consumer's process has joined.
-    pub(super) fn joined(&self, consumer: &str) -> Option<i32> {
+    pub fn joined(&self, consumer: &str) -> Option<i32> {
         *self.consumers.get(consumer)?.generation.now()?
     }
 
@@ -207,12 +200,12 @@ impl Account {
     }
 
     /// True if the group has a generation, and the member is not in it.
-    pub(super) fn is_outside(&self, group: &str, member: &str) -> bool {
+    pub fn is_outside(&self, group: &str, member: &str) -> bool {
         self.generation(group).is_some_and(|generation| self.joined(member) != Some(generation))
     }
 
     /// Returns the group's committed offset; 0 without one.
-    pub(super) fn committed(&self, group: &str, partition: &TopicPartition) -> Offset {
+    pub fn committed(&self, group: &str, partition: &TopicPartition) -> Offset {
         let commit = self.groups.get(group).and_then(|it| it.last_committed(partition));
         self.since_deletion(partition, commit)
     }
@@ -230,11 +223,7 @@ impl Account {
     }
 
     /// Returns the topic's partitions, from the plan if the topic does not exist yet.
-    pub(super) fn partitions(
-        &self,
-        topic: &str,
-        plan: &Plan,
-    ) -> Cow<'_, SortedSet<TopicPartition>> {
+    pub fn partitions(&self, topic: &str, plan: &Plan) -> Cow<'_, SortedSet<TopicPartition>> {
         self.partitions.topics().get(topic).map(Cow::Borrowed).unwrap_or_else(|| {
             let planned = plan.topics.get(topic).map_or(0, |topic| topic.partitions as i32);
             Cow::Owned((0..planned).map(|number| TopicPartition::new(topic, number)).collect())
@@ -248,7 +237,7 @@ impl Account {
 
     /// Returns why the partition is not finished: these consumers have not reached its end, or still hold records of
     /// it. In a trial with transactions, `log` shows what they can read.
-    pub(super) fn partition_pending(
+    pub fn partition_pending(
         &self,
         partition: &TopicPartition,
         live: &[&str],
@@ -277,7 +266,8 @@ impl Account {
             && self.consumers.get(consumer).is_some_and(|it| it.has_records_in_hand())
     }
 
-    pub(super) fn open_transaction(&self, machines: &Machines) -> Option<&TopicPartition> {
+    /// Returns a partition whose leader has an open transaction.
+    pub fn open_transaction(&self, machines: &Machines) -> Option<&TopicPartition> {
         let topics =
             self.partitions.topics().iter().filter(|(topic, _)| !topic.as_str().starts_with("__"));
         topics.flat_map(|(_, partitions)| partitions).find(|partition| {
@@ -302,7 +292,7 @@ impl Account {
     }
 
     /// Returns the partition's end offset as consumers see it. Records that the leader does not have are not counted.
-    pub(super) fn end(&self, partition: &TopicPartition) -> Offset {
+    pub fn end(&self, partition: &TopicPartition) -> Offset {
         let state = self.partitions.last(partition);
         let only = state.replicas().first().filter(|_| state.replicas().len() == 1);
         let log = only.or(state.leader_at(END)).and_then(|node| state.logs.get(node));
@@ -329,5 +319,29 @@ impl Account {
     pub(super) fn apply(&mut self, event: &Event) {
         self.timelines.apply(event);
         self.is_healed = false;
+    }
+
+    /// False for a changelog, which Quix Streams keeps assigned and paused once it has restored its store.
+    pub fn is_work(&self, partition: &TopicPartition) -> bool {
+        !is_changelog(partition.topic.as_str()) || self.work.is_input(&partition.topic.0)
+    }
+
+    /// Returns a consumer of the process and a partition of which it has received more records than its group has
+    /// committed. `is_member` selects the consumers that have joined their group, or the others, which may never
+    /// commit.
+    pub fn uncommitted_by(
+        &self,
+        group: &str,
+        node: &str,
+        is_member: bool,
+    ) -> Option<(&NodeName, &TopicPartition)> {
+        let found = self.received_by(node).find(|(client, partition, next)| {
+            let group = extra_name(client).unwrap_or(group);
+            self.joined(client).is_some() == is_member
+                && self.is_work(partition)
+                && self.position(client, partition).is_some()
+                && self.committed(group, partition) < *next
+        });
+        found.map(|(client, partition, _)| (client, partition))
     }
 }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use retrial_env::Instant;
-use retrial_history::{NodeName, ProgramEvent};
 use retrial_machines::Machines;
 use retrial_model::extra_name;
 use retrial_types::TopicPartition;
@@ -64,48 +63,5 @@ impl Progress {
                 && account
                     .received_by(member)
                     .all(|(_, partition, _)| committed(partition) + 1 >= account.end(partition)))
-    }
-
-    /// Returns an event for each real program that has stopped working. The idle timeout must have passed without a fault.
-    /// `is_short` is true if a total lacks some work.
-    pub(crate) fn hangs(
-        &self,
-        machines: &Machines,
-        is_short: bool,
-    ) -> Vec<(NodeName, ProgramEvent)> {
-        let account = self.account.lock();
-        let hangs = account.work.programs.iter().filter_map(|(node, program)| {
-            let left = program.group.as_deref().and_then(|group| {
-                let additional = account.left_additional(&self.plan.groups[group], node);
-                account.is_outside(group, node).then_some(group).or(additional.map(String::as_str))
-            });
-            let how = match &program.group {
-                _ if machines.is_restarting(node) => "keeps exiting with an error".to_owned(),
-                _ if !machines.is_up(node)
-                    || self.could_still_act(&account, node, program, machines).is_some() =>
-                {
-                    return None;
-                }
-                None if self.plan.run.paced => return None,
-                None => "is running, and has neither sent a record nor exited".to_owned(),
-                Some(_) if left.is_some() => format!("is running, and has not rejoined {}", left?),
-                Some(group) => {
-                    let log = self.log(&account, group, machines);
-                    let read =
-                        account.consumers.get(node)?.reading().map(|(partition, _)| partition);
-                    let mut read = read.filter(|partition| account.is_work(partition));
-                    let unread =
-                        read.find(|it| account.partition_pending(it, &[node], log).is_some());
-                    let is_owed = is_short || !program.process.unfinished.is_empty();
-                    let held = account.uncommitted_by(group, node, true).filter(|_| is_owed);
-                    format!(
-                        "is running, and has not gone on with {}",
-                        unread.or(held.map(|it| it.1))?
-                    )
-                }
-            };
-            Some((node.clone(), ProgramEvent::Hung { how: how.into() }))
-        });
-        hangs.collect()
     }
 }

@@ -1,0 +1,303 @@
+//! Runs a trial, and divides its results among its rounds.
+
+use std::{ops::Range, sync::Arc};
+
+use retrial_history::{EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, TrialEvent};
+use retrial_host::run_observed;
+use retrial_plan::{Expectation, Guarantee};
+use retrial_report::Notices;
+use retrial_search::{Anomaly, Find};
+use retrial_trial::ActKind;
+use retrial_types::SortedSet;
+use retrial_verdicts::{Trial, TrialEnd, Verdict, Violation};
+
+use crate::claims::{Judge, Judgement, Symptom, deviation};
+use crate::outputs::{Remarks, is_surprising, remarks};
+use crate::points::{Point, activities, points, successions};
+use crate::rounds::{END, Round, fault_id, plan_of, round_id};
+use crate::space::{Fault, Load};
+use crate::stage::Stage;
+
+/// Each round that a test has judged, whatever has become of it.
+#[cfg(test)]
+pub(crate) static JUDGED: std::sync::Mutex<Vec<Tried>> = std::sync::Mutex::new(Vec::new());
+
+/// What repeats a trial.
+#[derive(Clone, Debug)]
+pub(crate) struct Attempt {
+    pub stage: Arc<Stage>,
+    /// At least one.
+    pub rounds: Vec<Round>,
+    pub seed: u64,
+}
+
+/// What is kept of one round.
+#[derive(Clone)]
+pub(crate) struct Tried {
+    /// Its trial, up to and including it.
+    pub attempt: Attempt,
+    /// The rounds that followed it in that trial or, if that has not begun, the one that was to come.
+    pub later: Vec<Round>,
+    /// One for each claim.
+    pub judgements: Vec<Judgement>,
+    /// What its contracts do not permit yet.
+    pub questions: Vec<Question>,
+    /// The topics that got records.
+    pub sends: SortedSet<String>,
+    /// False if the trial did not even get to its first round. The results are then those without a fault.
+    pub has_begun: bool,
+    /// False if a fault could not be injected, because its point did not occur or no machine had its role.
+    pub has_fired: bool,
+    /// True if it ran for another purpose, such as a reduction. Its violations count, but it is no evidence that a claim holds.
+    pub is_incidental: bool,
+    /// True if the trial did not become quiescent after it.
+    pub is_unsettled: bool,
+    /// Set if the trial ended with a bug in the simulation.
+    pub bug: Option<Find>,
+    pub notices: Notices,
+    pub remarks: Remarks,
+    /// True if a program has written something that its contract does not provide for.
+    pub is_surprising: bool,
+    /// The kinds of action after its first fault.
+    pub points: Vec<Point>,
+    pub successions: SortedSet<[ActKind; 2]>,
+    /// The groups that committed past unfinished work.
+    pub early: Vec<String>,
+    /// The groups that have lost a member, because it exited without an error.
+    pub exited: Vec<String>,
+}
+
+impl Tried {
+    pub fn round(&self) -> &Round {
+        self.attempt.round()
+    }
+
+    /// Returns it as an incidental round. An unknown verdict says nothing there, since its trial may have been cut short.
+    pub fn incidental(mut self) -> Tried {
+        for judgement in &mut self.judgements {
+            match judgement {
+                Judgement::Violated(_) => {}
+                Judgement::Asked if !self.is_unsettled => {}
+                _ => *judgement = Judgement::Skipped,
+            }
+        }
+        Tried { is_incidental: true, remarks: Remarks::new(), ..self }
+    }
+
+    /// True if it counts as a round in which its faults were tried.
+    pub fn is_evidence(&self) -> bool {
+        self.has_fired && !self.is_incidental
+    }
+
+    pub fn faults(&self) -> Vec<Fault> {
+        self.round().faults.iter().map(|it| it.fault).collect()
+    }
+
+    /// Returns each required claim that did not hold, with each of its anomalies; with `None` if its verdict is unknown.
+    pub fn failures(&self) -> Vec<(usize, Option<Anomaly>)> {
+        let required = self
+            .judgements
+            .iter()
+            .enumerate()
+            .filter(|it| self.attempt.stage.claims[it.0].is_required);
+        let all = required.flat_map(|(claim, judgement)| match judgement {
+            Judgement::Violated(finds) => {
+                finds.iter().map(|it| (claim, Some(it.0.anomaly.clone()))).collect()
+            }
+            Judgement::Unknown(_) => vec![(claim, None)],
+            _ => Vec::new(),
+        });
+        all.collect()
+    }
+
+    /// True if a required claim has no verdict.
+    pub fn is_undecided(&self) -> bool {
+        self.failures().iter().any(|(_, anomaly)| anomaly.is_none())
+    }
+
+    /// True if it violated a required claim.
+    pub fn fails(&self) -> bool {
+        self.failures().iter().any(|it| it.1.is_some())
+    }
+}
+
+impl Attempt {
+    /// Returns its last round.
+    pub fn round(&self) -> &Round {
+        self.rounds.last().expect("an attempt has a round")
+    }
+
+    /// Returns the results of the rounds that the trial got to, and at least one.
+    pub fn run(&self, is_hurried: bool) -> Vec<Tried> {
+        let run = |attempt: &Attempt| {
+            run_observed(&Arc::new(plan_of(&attempt.stage, &self.rounds, is_hurried)), self.seed)
+        };
+        let (trial, observations) = run(self);
+        // A topic that the program needs only after a fault, as for dead letters, exists in production.
+        match self.stage.with_topics(&trial, &observations.unknown_topics) {
+            Some(stage) => {
+                let attempt = Attempt { stage: Arc::new(stage), ..self.clone() };
+                attempt.divide(&run(&attempt).0)
+            }
+            None => self.divide(&trial),
+        }
+    }
+
+    /// Like [`Self::run`], for a trial that has run.
+    pub fn divide(&self, trial: &Trial) -> Vec<Tried> {
+        let marks: Vec<_> =
+            trial.history.events.iter().filter_map(|it| Some((it.id, it.kind.trial()?))).collect();
+        let fired = |id: &str| {
+            let is_it = |it: &TrialEvent| matches!(it, TrialEvent::Step { step, .. } if trial.plan.steps[*step].id.as_deref() == Some(id));
+            marks.iter().find(|it| is_it(it.1)).map(|it| it.0)
+        };
+        let healed = marks
+            .iter()
+            .find(|it| *it.1 == TrialEvent::Phase { phase: Phase::Heal })
+            .map_or(EventId(u32::MAX), |it| it.0);
+        let mut starts: Vec<_> =
+            (1..=self.rounds.len()).map_while(|it| fired(&round_id(it))).collect();
+        // The warm-up has transactions too.
+        let is_from_start = self.rounds[0].fault() == Some(Fault::Transactions);
+        let has_begun = !starts.is_empty() || is_from_start || !trial.plan.run.paced;
+        starts.resize(starts.len().max(1), EventId(0));
+        // Quiescence separates the rounds, so a violation is complete within the one that has caused it.
+        let round_of = |violation: &Violation| {
+            let last = violation
+                .why
+                .iter()
+                .map(|it| it.event)
+                .filter(|it| *it < healed)
+                .max()
+                .unwrap_or(healed);
+            // The last write to a total may be old, and a total that differs ends the trial.
+            let is_total = deviation(trial, violation).is_some();
+            if is_total { starts.len() - 1 } else { round_at(&starts, last) }
+        };
+        let (judge, actions) =
+            (Judge::new(&self.stage.claims, self.stage.accepts_findings, trial), activities(trial));
+        let asked = trial.history.events.iter().filter_map(|event| {
+            let ProgramEvent::Asked(question) = event.kind.program()? else { return None };
+            let cause = trial.history.causes(event.id).next().map_or(event.id, |cause| cause.id);
+            Some((round_at(&starts, cause), question))
+        });
+        let asked: Vec<_> = asked.collect();
+        let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
+        let each = (0..starts.len()).map(|index| {
+            let is_last = index + 1 == starts.len();
+            let rounds = if has_begun { self.rounds[..=index].to_vec() } else { vec![Round { faults: Vec::new(), load: Load::Trickle }] };
+            let attempt = Attempt { rounds, stage: Arc::clone(&self.stage), seed: self.seed };
+            let span = fired(&fault_id(index + 1, 0)).unwrap_or(starts[index])..*starts.get(index + 1).unwrap_or(&healed);
+            let Range { start, end } = span;
+            let own = &actions[actions.partition_point(|it| it.event < start)..actions.partition_point(|it| it.event < end)];
+            let is_own = |it: &Violation| round_of(it) == index;
+            let tolerated = attempt.tolerated();
+            let has_fired = (is_from_start && index == 0) || has_begun && (0..attempt.round().faults.len()).all(|it| fired(&fault_id(index + 1, it)).is_some());
+            let at = trial.history.events.get(starts[index].0 as usize).map(|it| it.at / 1_000_000_000);
+            tracing::debug!(at, has_fired, faults = ?attempt.round().faults.iter().map(ToString::to_string).collect::<Vec<_>>(), "round");
+            let questions: Vec<_> = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it)).collect();
+            Tried {
+                // Violations after a bug are its consequences.
+                judgements: if is_bug { Vec::new() } else { judge.round(&is_own, &questions, is_last, tolerated, starts[index]) },
+                questions,
+                sends: if is_last { sends(trial) } else { SortedSet::new() },
+                later: self.rounds[index + usize::from(has_begun)..starts.len()].to_vec(),
+                has_begun,
+                has_fired,
+                is_incidental: false,
+                is_unsettled: is_last && fired(END).is_none(),
+                bug: (is_bug && is_last).then(|| Find::of_end(trial)).flatten(),
+                notices: if is_last { Notices::of(trial) } else { Notices::default() },
+                remarks: if is_last { remarks(trial) } else { Remarks::new() },
+                is_surprising: is_last && is_surprising(trial),
+                points: points(own),
+                successions: successions(own),
+                exited: if is_last { exited(trial) } else { Vec::new() },
+                early: early_commits(trial, &is_own),
+                attempt,
+            }
+        });
+        let mut all: Vec<_> = each.collect();
+        backdate_unknown(&mut all, &starts, trial);
+        #[cfg(test)]
+        JUDGED.lock().expect("no test panics with it").extend(all.iter().cloned());
+        tracing::debug!(seed = self.seed, time = ?trial.virtual_time, events = trial.history.events.len(), is_settled = fired(END).is_some(), "trial");
+        all
+    }
+
+    /// Returns the symptom that a program may show on purpose in the last round.
+    fn tolerated(&self) -> Option<Symptom> {
+        let first = self.round().faults.first()?;
+        match first.fault {
+            Fault::Malformed => Some(Symptom::Blocked),
+            // Tombstones are what a compacted topic is for.
+            Fault::Tombstone if self.stage.is_compacted(&first.point.kind.what) => None,
+            Fault::Tombstone | Fault::MissingKey => Some(Symptom::BlockedByNull),
+            Fault::Reject => Some(Symptom::BlockedByRejection),
+            Fault::Duplicate => Some(Symptom::RepeatedInput),
+            _ => None,
+        }
+    }
+}
+
+/// Returns the index of an event's round, given the first event of each. The warm-up belongs to the first.
+fn round_at(starts: &[EventId], event: EventId) -> usize {
+    starts.partition_point(|start| *start <= event).saturating_sub(1)
+}
+
+/// Moves each unknown verdict from the last round to the one in which its reason arose.
+fn backdate_unknown(rounds: &mut [Tried], starts: &[EventId], trial: &Trial) {
+    let Some((last, earlier)) = rounds.split_last_mut() else { return };
+    for (claim, judgement) in last.judgements.iter_mut().enumerate() {
+        let Judgement::Unknown(why) = judgement else { continue };
+        let origin = trial.history.events.iter().find(|event| {
+            matches!(event.kind.program(), Some(ProgramEvent::Uncertain { reason, .. }) if **reason == **why)
+        });
+        let index = origin.map(|event| round_at(starts, event.id));
+        if let Some(round) = index.and_then(|index| earlier.get_mut(index))
+            && round.has_fired
+            && matches!(round.judgements[claim], Judgement::Skipped)
+        {
+            std::mem::swap(judgement, &mut round.judgements[claim]);
+        }
+    }
+}
+
+fn early_commits(trial: &Trial, is_own: &dyn Fn(&Violation) -> bool) -> Vec<String> {
+    let results = trial.plan.expectations.iter().zip(&trial.expectation_results);
+    let groups = results.filter_map(|(expectation, result)| match (expectation, &result.verdict) {
+        (
+            Expectation::Guarantee { guarantee: Guarantee::NoCommitPassesUnprocessed, of, .. },
+            Some(Verdict::Violated { violations, .. }),
+        ) => violations.iter().any(is_own).then(|| of.clone()),
+        _ => None,
+    });
+    groups.collect()
+}
+
+fn sends(trial: &Trial) -> SortedSet<String> {
+    let topics = trial.history.events.iter().filter_map(|event| match event.kind.program()? {
+        ProgramEvent::Sent { topic, .. } => Some(&**topic),
+        _ => None,
+    });
+    topics.collect::<SortedSet<_>>().into_iter().map(str::to_owned).collect()
+}
+
+fn exited(trial: &Trial) -> Vec<String> {
+    let has_exited = |member: &String| {
+        let mut own = trial
+            .history
+            .events
+            .iter()
+            .filter(|it| *it.node == **member)
+            .filter_map(|it| it.kind.machine());
+        own.rfind(|it| matches!(it, MachineEvent::Started { .. } | MachineEvent::Stopped { .. }))
+            == Some(&MachineEvent::Stopped { loss: Loss::Nothing })
+    };
+    let groups = trial
+        .plan
+        .groups
+        .iter()
+        .filter(|(_, it)| it.is_program() && it.members.iter().any(has_exited));
+    groups.map(|it| it.0.clone()).collect()
+}

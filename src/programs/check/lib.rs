@@ -1,0 +1,66 @@
+//! The search behind `retrial check`: finds the delivery semantics of a program by doing to it what production does.
+//!
+//! A trial without faults is the *reference*. It has hundreds of actions, but only a few kinds, and each kind is a *point*.
+//! The *space* lists the faults, with the points at which each matters. A *round* sends some input, injects one fault at one
+//! point, and then sends fresh input. A *pair* adds a second fault at a point that only the first one reaches. One trial runs
+//! many rounds, and only a round that fails is repeated alone.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `discover` | writes a scenario for a command line, from what the program does |
+//! | `expectations` | the `[[expect]]` tables that `--write` adds to it |
+//! | `space`, `faults` | the table of faults, and the steps of each |
+//! | `options`, `claims`, `outputs` | what each round is checked for, and what is not judged |
+//! | `contracts`, `questions` | gets the contracts, and collects what their owner has to decide |
+//! | `stage`, `reference`, `points` | the plan without faults, its trial, and the kinds of action in it |
+//! | `planning`, `rounds` | generates rounds, and packs them into trials |
+//! | `attempt`, `search` | runs one trial and divides its results; runs all of them |
+//! | `ledger` | keeps the result of every round |
+//! | `reduce` | makes a finding minimal, and measures its failure rate |
+//! | `outcome`, `accept`, `coverage` | groups the results, and sets the known findings apart |
+//! | `report`, `matrix`, `topology`, `terminal` | builds the public `CheckReport`, and renders it as text |
+//! | `merge` | merges the reports of shards |
+
+mod accept;
+mod attempt;
+mod claims;
+mod contracts;
+mod coverage;
+mod discover;
+mod error;
+mod expectations;
+mod faults;
+mod ledger;
+pub mod locate;
+mod matrix;
+mod merge;
+mod options;
+mod outcome;
+mod outputs;
+mod planning;
+mod points;
+mod questions;
+mod reduce;
+mod reference;
+mod report;
+mod rounds;
+mod search;
+mod space;
+mod stage;
+mod terminal;
+#[cfg(test)]
+mod tests;
+mod topology;
+
+pub use claims::Semantics;
+pub use contracts::propose;
+pub use discover::{Discovered, Program, Request, Response, Sample, Selection, discover};
+pub use error::CheckError;
+pub use expectations::expectations;
+pub use merge::merge;
+pub use options::Options;
+pub use outcome::Outcome;
+pub use report::describe;
+pub use search::{Progress, check};
+pub use space::Fault;
+pub use terminal::text;

@@ -1,0 +1,56 @@
+//! Real clients and servers on the machines of a trial.
+//!
+//! `retrial_kernel` runs a program in virtual time, and `retrial_wire` turns its Kafka traffic into client events. This
+//! crate records those and the program's inputs, and shows what it writes to `retrial_sinks`.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `runner` | runs a trial with them, its set-up commands and its serial runs; decides how long it waits for them |
+//! | `languages` | the parsers that scenario files need |
+//! | `set`, `servers` | install the plan's clients and servers |
+//! | `machine` | runs and observes one program |
+//! | `disk`, `own_files` | decide which disk and which files it gets |
+//! | `exchanges` | its requests to peers other than brokers, and their responses |
+//! | `probe` | what it waits for, and whom it fails to reach |
+//! | `inspection` | its stacks, in a trial that is run again for them |
+//! | `handshake`, `catch_all` | the protocols of its peers, while its scenario is being discovered |
+//! | `security`, `trust` | TLS and SASL on its connections |
+//! | `caller` | simulated HTTP clients that call it |
+//! | `state` | runs the queries and commands of expectations |
+//! | `error` | why a program cannot be installed |
+
+mod caller;
+mod catch_all;
+mod disk;
+mod error;
+mod exchanges;
+mod handshake;
+mod inspection;
+mod languages;
+mod machine;
+mod own_files;
+mod probe;
+mod runner;
+mod security;
+mod servers;
+mod set;
+mod state;
+#[cfg(test)]
+mod tests;
+mod trust;
+
+pub use caller::{PlannedRequest, add_callers};
+pub use handshake::{Handshake, Protocol};
+pub use inspection::{Inspected, Inspection, Inspector, is_request};
+pub use probe::{Observations, Probe, Probes, Target, TimedWait, is_kafka_port};
+pub use retrial_apache::Release;
+pub use retrial_kernel::allow_unconfined;
+pub use retrial_processes::check_host;
+pub use retrial_sinks::find_migrations;
+pub use runner::{
+    TRAINING_RECORDS, install, keys_and_partitions, run_discovery, run_inspected, run_observed,
+    setup_of,
+};
+pub use servers::Servers;
+pub use set::Programs;
+pub use state::read_state;

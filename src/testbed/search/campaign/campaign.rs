@@ -1,0 +1,40 @@
+//! Defines a campaign, which generates a plan from a seed.
+
+use std::sync::Arc;
+
+use proptest::strategy::{BoxedStrategy, Strategy, ValueTree};
+use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use retrial_plan::{Action, Exemption, Expectation, Guarantee, Plan};
+use retrial_verdicts::CoverageGoal;
+
+use super::claims::except;
+
+/// A family of plans, and the claim about them.
+#[allow(missing_docs)]
+pub struct Campaign {
+    pub name: &'static str,
+    pub claim: &'static str,
+    pub strategy: fn() -> BoxedStrategy<Plan>,
+    /// Coverage goals that some trial of a sweep must reach; otherwise the claim was not tested.
+    pub must_reach: &'static [CoverageGoal],
+}
+
+impl Campaign {
+    /// Returns the plan for a seed, which is the same on any machine. Every plan expects `protocol-conformance`.
+    pub fn plan(&self, seed: u64) -> Arc<Plan> {
+        let mut bytes = [0; 32];
+        bytes[..8].copy_from_slice(&seed.to_le_bytes());
+        let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
+        let mut runner = TestRunner::new_with_rng(Config::default(), rng);
+        let tree = (self.strategy)().new_tree(&mut runner).expect("the strategy filters nothing");
+        let mut plan = tree.current();
+        plan.name = format!("{}-{seed}", self.name);
+        plan.run.seed = seed;
+        // A shutdown may coincide with a registration. Kafka then tolerates no power loss.
+        if plan.steps.iter().any(|step| matches!(step.action, Action::PowerLoss { .. })) {
+            except(&mut plan.expectations, Guarantee::ALL, &[Exemption::RegistrationInterrupted]);
+        }
+        plan.expectations.insert(0, Expectation::holds(Guarantee::ProtocolConformance, "cluster"));
+        Arc::new(plan)
+    }
+}
