@@ -128,6 +128,12 @@ impl Generator<'_> {
             began = next.at;
             ended = self.add(choice, trigger, began);
         }
+        // The load waits for steps, and not for the end of a fault. If the clients finished first, the heal phase would cut a
+        // network partition short, before the election that loses their records.
+        if let Some((wait, action)) = self.steps.last().and_then(|step| step.action.end()) {
+            let trigger = Trigger::After { step: self.last_id(), wait };
+            self.steps.push(Step { id: None, trigger, action, say: None });
+        }
     }
 
     /// Returns one of [`AIMS`] for one group or topic. Consecutive seeds take them in turn, so that a short sweep has them all.
