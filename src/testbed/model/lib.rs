@@ -14,6 +14,7 @@
 //! | `shares` | the locks and acknowledgements of share groups |
 //! | `transactions` | transactions as their programs ran them, and the batches that leaders appended |
 //! | `stored`, `fates` | every record that a log has had, and its fate: present, deleted, compacted or lost |
+//! | `exposure` | when the work behind a verdict could be harmed, and by which faults |
 //! | `damage` | log corruption |
 //! | `clients` | the names of clients that share a process |
 //! | `index` | indexes of events by machine, partition, topic and group |
@@ -22,6 +23,7 @@
 mod clients;
 mod damage;
 mod effective_ownership;
+mod exposure;
 mod fates;
 mod fold;
 mod groups;
@@ -39,6 +41,7 @@ mod transactions;
 pub use clients::{extra_name, is_part_of, machine_of};
 pub use damage::{damage_before, is_stopped_by_damage};
 pub use effective_ownership::{EffectiveOwnership, withdrawal};
+pub use exposure::Exposure;
 pub use groups::{Commit, CommitCall, Join, OffsetWrite, first_after};
 pub use index::Events;
 pub use model::{A_MINUTE, Model};

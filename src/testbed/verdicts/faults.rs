@@ -5,11 +5,9 @@
 use std::fmt;
 
 use retrial_history::{EventId, FaultKind};
-use retrial_model::Model;
+use retrial_model::{Exposure, Model};
 use retrial_plan::Guarantee;
 use retrial_types::SortedMap;
-
-use crate::exposure::Exposure;
 
 /// The faults that a guarantee survived.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -5,7 +5,6 @@
 //! | `checker` | the verdict of one guarantee: `retrial-guarantees` decides it, and `retrial-verdicts` names the causes |
 //! | `verdict`, `faults` | the basis of a verdict: items checked, exemptions used, faults survived |
 //! | `expectations`, `facts` | a plan's `[[expect]]` tables, and the check of all guarantees |
-//! | `exposure` | when the work behind a verdict could be harmed, and by which faults |
 //! | `coverage` | the coverage goals that a trial reached |
 //! | `trial` | the result of a finished trial |
 //!
@@ -15,7 +14,6 @@ mod checker;
 mod coverage;
 mod diagnosis;
 mod expectations;
-mod exposure;
 mod facts;
 mod faults;
 mod states;

@@ -5,9 +5,11 @@
 use retrial_history::{
     ClientEvent, Delivery, Event, EventId, FaultKind, NodeName, ProgramEvent, RecordId,
 };
-use retrial_model::{END, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, first_after, machine_of};
 use retrial_plan::{Guarantee, Reference, Subject};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition, node_id};
+
+use crate::timelines::{END, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::{clients::machine_of, groups::first_after, model::Model};
 
 /// Periods of a history, each with its first and its last event.
 #[derive(Default)]
@@ -27,7 +29,7 @@ impl Periods {
 }
 
 /// The periods in which the work that one guarantee covers was open to faults.
-pub(crate) struct Exposure<'m> {
+pub struct Exposure<'m> {
     model: &'m Model<'m>,
     /// When each client's machine had unfinished work. It is open to faults of that machine, and of what it uses.
     clients: SortedMap<&'m str, Periods>,
@@ -42,7 +44,8 @@ pub(crate) struct Exposure<'m> {
 }
 
 impl<'m> Exposure<'m> {
-    pub(crate) fn of(model: &'m Model<'m>, guarantee: Guarantee, of: &'m str) -> Self {
+    /// Finds them for the guarantee of a group, topic or client.
+    pub fn of(model: &'m Model<'m>, guarantee: Guarantee, of: &'m str) -> Self {
         use Guarantee::*;
         let (clients, cluster, stored, stored_once, topics) = Default::default();
         let mut exposure = Exposure { model, clients, cluster, stored, stored_once, topics };
@@ -80,7 +83,7 @@ impl<'m> Exposure<'m> {
     }
 
     /// True if the fault, while it lasted, was in a place on which unfinished work depended.
-    pub(crate) fn is_hit_by(&self, fault: &Event, kind: FaultKind) -> bool {
+    pub fn is_hit_by(&self, fault: &Event, kind: FaultKind) -> bool {
         use FaultKind::*;
         let end = self.model.end_of_fault(fault);
         let meets = |periods: &Periods| periods.overlap(fault.id, end);
