@@ -36,6 +36,7 @@ fn run(lesson: &str) -> Trial {
     let file = directory.join(format!("{lesson}.scenario.toml"));
     let bytes = std::fs::read(&file).unwrap();
     let overrides = [format!("run.apache-kafka={RELEASE}")];
+    retrial_host::install();
     let scenario = Scenario::load_bytes(lesson, &file.to_string_lossy(), &bytes, &overrides);
     run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, 1)
 }
@@ -100,6 +101,7 @@ node = "billing"
 fn steps_fire_at_the_events_that_apache_kafka_shows() {
     install();
     let steps = EVENTS.map(|event| format!("[[step]]\nwhen = '{event}'\ndo = 'note'\n"));
+    retrial_host::install();
     let scenario =
         Scenario::load("events", "events", &(WITH_THESE_EVENTS.to_owned() + &steps.concat()), &[]);
     let trial =

@@ -26,6 +26,7 @@ fn run_with(tables: &str, mode: &str, pause: u32, changes: &[&str]) -> Trial {
     ];
     overrides.extend(changes.iter().map(|change| (*change).to_owned()));
     let bytes = (fs::read_to_string(&file).unwrap() + tables).into_bytes();
+    retrial_host::install();
     let scenario = Scenario::load_bytes("patient", &file.to_string_lossy(), &bytes, &overrides);
     run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, 1)
 }

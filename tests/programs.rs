@@ -31,6 +31,7 @@ fn run_with(more: &str, overrides: &[&str], seed: u64) -> Trial {
     let file = file();
     let bytes = (fs::read_to_string(&file).unwrap() + more).into_bytes();
     let overrides: Vec<_> = overrides.iter().map(|change| (*change).to_owned()).collect();
+    retrial_host::install();
     let scenario = Scenario::load_bytes("charge", &file.to_string_lossy(), &bytes, &overrides);
     run_trial(&scenario.unwrap_or_else(|problems| panic!("\n{problems}")).plan, None, seed)
 }

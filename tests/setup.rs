@@ -75,7 +75,7 @@ commands = ["cat seeds/* link > made", "if [ -e extra ]; then echo extra >> made
             .arg(&trace)
             .current_dir(&project)
             .env("XDG_CACHE_HOME", cache.path())
-            .env("RETRIAL_LOG", "retrial_trial::runner::snapshot=debug")
+            .env("RETRIAL_LOG", "retrial_host::runner::snapshot=debug")
             .output()
             .unwrap();
         let [out, log] = [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());

@@ -99,6 +99,7 @@ impl Case {
             is = ">= 3"
             "#
         );
+        retrial_host::install();
         let scenario = Scenario::load_bytes("libraries", "libraries.toml", text.as_bytes(), &[])
             .unwrap_or_else(|problems| panic!("\n{problems}"));
         let history = run_trial(&scenario.plan, None, 1).history;

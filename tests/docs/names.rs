@@ -33,10 +33,11 @@ fn assert_no_span(problem: &str, is_wrong: impl Fn(&Page, &str) -> bool) {
 
 #[test]
 fn paths_exist() {
-    let path = r"^((src|sims|tests|scenarios|examples|docs|\.ci)/[a-z0-9][\w./-]*|[\w/-]+\.rs)$";
+    let path =
+        r"^((src|sims|benches|tests|scenarios|examples|docs|\.ci)/[a-z0-9][\w./-]*|[\w/-]+\.rs)$";
     let path = Regex::new(path).unwrap();
     assert_no_span("no such file", |page, span| {
-        let bases = ["", "src", "src/kafka", "src/testbed"].map(Path::new);
+        let bases = ["", "src", "src/kafka", "src/testbed", "src/programs"].map(Path::new);
         let mut bases = bases.into_iter().chain(page.path.parent());
         let is_created = || page.blocks().iter().any(|block| block.directive("file") == Some(span));
         path.is_match(span)

@@ -14,7 +14,14 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "std::thread",
-        &["src/real", "src/cli", "src/sim/harness", "src/testbed/trial/runner"],
+        &[
+            "src/real",
+            "src/cli",
+            "src/library",
+            "src/sim/harness",
+            "src/programs/host/runner",
+            "src/testbed/trial/runner",
+        ],
         "env.tasks",
     ),
     (
@@ -22,7 +29,8 @@ const FENCED: &[(&str, &[&str], &str)] = &[
         &[
             "src/real",
             "src/cli",
-            "src/programs",
+            "src/programs/trap",
+            "src/programs/kernel",
             "src/testbed/scenario/files",
             "src/programs/check/locate/sources",
         ],
@@ -34,8 +42,10 @@ const FENCED: &[(&str, &[&str], &str)] = &[
             "src/real",
             "src/cli",
             "src/main",
+            "src/sim/build",
             "src/harness",
-            "src/programs",
+            "src/programs/trap",
+            "src/programs/kernel",
             "src/programs/processes/directories",
             "src/programs/processes/java",
             "src/programs/processes/cache",
@@ -48,7 +58,8 @@ const FENCED: &[(&str, &[&str], &str)] = &[
         &[
             "src/real",
             "src/cli",
-            "src/programs",
+            "src/programs/trap",
+            "src/programs/kernel",
             "src/programs/sinks/http/relay",
             "src/programs/apache",
         ],
@@ -76,7 +87,8 @@ const FENCED: &[(&str, &[&str], &str)] = &[
 ];
 
 fn rule(source: &Source) -> Vec<Violation> {
-    if source.is_test() {
+    // The library's help names what the user's code must avoid.
+    if source.is_test() || source.is_in("src/library/check") {
         return Vec::new();
     }
     let mut violations = Vec::new();
@@ -117,7 +129,6 @@ fn sans_io_rule(source: &Source) -> Vec<Violation> {
         "src/kafka/replica",
         "src/kafka/types",
         "src/testbed/verdicts",
-        "src/testbed/verdicts/diagnosis",
         "src/testbed/guarantees",
         "src/testbed/invariants",
         "src/testbed/model",
@@ -143,7 +154,7 @@ fn sans_io_rule(source: &Source) -> Vec<Violation> {
 /// Checkers query the model, so that each piece of state is derived once. Only the contents of each replica's log are
 /// replayed outside of it.
 fn model_rule(source: &Source) -> Vec<Violation> {
-    let checkers = ["checker", "diagnosis", "guarantees", "invariants"];
+    let checkers = ["verdicts", "guarantees", "invariants"];
     if source.is_test()
         || source.is_in("src/testbed/invariants/replicas/model")
         || !checkers.iter().any(|name| source.is_in(&format!("src/testbed/{name}")))
@@ -167,9 +178,15 @@ fn runner_rule(source: &Source) -> Vec<Violation> {
         "src/programs/host/inspection",
     ];
     if source.is_test()
-        || !["trial", "machines", "programs", "apache"]
-            .iter()
-            .any(|name| source.is_in(&format!("src/testbed/{name}")))
+        || ![
+            "testbed/trial",
+            "testbed/machines",
+            "programs/processes",
+            "programs/host",
+            "programs/apache",
+        ]
+        .iter()
+        .any(|name| source.is_in(&format!("src/{name}")))
         || triggers.iter().any(|place| source.is_in(place))
     {
         return Vec::new();

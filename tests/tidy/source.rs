@@ -57,6 +57,7 @@ impl Source {
     pub fn is_test(&self) -> bool {
         self.path.starts_with("tests/")
             || self.path.starts_with("sims/")
+            || self.path.starts_with("benches/")
             || self.path.ends_with("/tests.rs")
             || self.path.ends_with("_tests.rs")
             || self.path.contains("/tests/")
@@ -98,7 +99,7 @@ fn add_leaves(tree: &UseTree, above: &[String], is_exported: bool, found: &mut V
 pub fn all() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut paths = Vec::new();
-    for directory in ["src", "tests", "sims"] {
+    for directory in ["src", "tests", "sims", "benches"] {
         walk(&root.join(directory), &mut paths);
     }
     paths.sort();

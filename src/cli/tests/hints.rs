@@ -41,7 +41,7 @@ fn misplaced_flags(path: &Path, top: &clap::Command, found: &mut Vec<String>) {
 #[test]
 fn a_message_that_several_commands_print_names_the_command_of_each_flag() {
     let mut found = Vec::new();
-    for part in ["../testbed", "../process"] {
+    for part in ["../testbed", "../programs"] {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(part).canonicalize().unwrap();
         misplaced_flags(&path, &crate::command(), &mut found);
     }

@@ -112,7 +112,6 @@ impl Identities {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
     use retrial_protocol::batch::{Record, RecordHeader};
 
     use super::*;
