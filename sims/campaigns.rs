@@ -1,49 +1,30 @@
 //! Runs the campaigns. Each seed generates one plan, which runs together with its variations.
 //!
-//! The first tier samples every campaign. The second runs each on enough seeds to reach the states that it must cover.
+//! `scenarios.rs` samples every campaign. These tests of the second tier run each on enough seeds to reach the states that it must cover.
 
-use std::{io::Write as _, ops::RangeInclusive, sync::LazyLock};
+use std::sync::LazyLock;
 
-use retrial_search::Summary;
-use retrial_search::campaign::campaigns;
+use retrial::{Summary, campaigns, check_campaign};
 
-use crate::hunt::{assert_no_anomaly, assert_not_vacuous, campaign, sweep};
-use crate::seeds::seeds;
-
-/// The seeds of the first tier. Those of the second start at 0 and stay below these, so that none runs twice.
-const SAMPLE: RangeInclusive<u64> = 1_000..=1_002;
+use crate::hunt::{assert_not_vacuous, campaign};
 
 #[test]
 fn no_campaign_is_left_out() {
-    let names = campaigns().into_iter().map(|campaign| campaign.name);
+    let names = campaigns().into_iter();
     let missing: Vec<_> = names.filter(|name| SWEEPS.iter().all(|(own, _)| own != name)).collect();
     assert!(missing.is_empty(), "add {missing:?} to the table in {}", file!());
-}
-
-#[test]
-fn every_campaign_passes_a_sample_of_seeds() {
-    let mut trials = 0;
-    for (name, _) in &SWEEPS {
-        let summary = sweep(name, seeds(SAMPLE));
-        assert_no_anomaly(name, &summary);
-        trials += summary.trials;
-    }
-    let line = format!("{} campaigns: ran {trials} trials of generated plans\n", SWEEPS.len());
-    // Unlike `eprintln!`, this is not captured by the test harness.
-    std::io::stderr().write_all(line.as_bytes()).unwrap();
 }
 
 macro_rules! campaigns {
     ($($test:ident: $campaign:literal $seeds:literal;)+) => {
         /// The long run of each campaign, shared between its own test and the test of the coverage points.
         pub static SWEEPS: [(&str, LazyLock<Summary>); [$($campaign),+].len()] =
-            [$(($campaign, LazyLock::new(|| sweep($campaign, 0..=$seeds - 1)))),+];
+            [$(($campaign, LazyLock::new(|| check_campaign($campaign, 0..$seeds)))),+];
 
         $(#[test]
         #[ignore = "long campaign"]
         fn $test() {
             let (_, summary) = SWEEPS.iter().find(|(name, _)| *name == $campaign).unwrap();
-            assert_no_anomaly($campaign, summary);
             assert_not_vacuous(campaign($campaign), summary);
         })+
     };

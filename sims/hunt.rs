@@ -1,10 +1,7 @@
-//! Runs campaigns as `retrial hunt` does, and checks that they found no anomaly and were not vacuous.
+//! Checks that campaigns are not vacuous, and that their plans are valid.
 
-use std::{io::Write, ops::ControlFlow, ops::RangeInclusive};
-
-use retrial_scenario::to_toml;
+use retrial::Summary;
 use retrial_search::campaign::{Campaign, campaigns};
-use retrial_search::{FoundAnomaly, Hunt, SearchSpace, Shard, Summary, shrink};
 
 /// Largest acceptable fraction of unknown verdicts per guarantee. Some are inevitable: a generated plan may leave a
 /// producer or a group with nothing to do.
@@ -13,75 +10,6 @@ const UNKNOWN_SHARE: f64 = 0.02;
 /// Looks up a campaign by name.
 pub fn campaign(name: &str) -> &'static Campaign {
     campaigns().into_iter().find(|campaign| campaign.name == name).unwrap()
-}
-
-fn hunt_of(campaign: &str, seeds: RangeInclusive<u64>) -> Hunt {
-    Hunt {
-        spaces: vec![SearchSpace::named(campaign, &[]).unwrap()],
-        seeds,
-        shard: Shard { index: 0, count: 1 },
-        variations: 1,
-    }
-}
-
-fn threads() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
-}
-
-/// Runs a campaign on `seeds`, using all cores.
-pub fn sweep(campaign: &str, seeds: RangeInclusive<u64>) -> Summary {
-    let mut summary = Summary::default();
-    let ended = hunt_of(campaign, seeds).run(0, threads(), |of_seed| {
-        summary.merge(of_seed);
-        ControlFlow::Continue(())
-    });
-    ended.unwrap();
-    summary
-}
-
-/// Panics with the shrunk plan of the first anomaly that the sweep found, if any.
-pub fn assert_no_anomaly(name: &str, summary: &Summary) {
-    if let Some(first) = summary.found.iter().min_by_key(|found| found.seeds[0]) {
-        let seed = first.seeds[0];
-        let smallest = smallest_plan(&hunt_of(name, seed..=seed), first);
-        panic!("{}", failure_report(campaign(name), summary, first, &smallest));
-    }
-}
-
-/// Returns the shrunk plan as a scenario file. Shrinking may take minutes, so the anomaly and the original plan are
-/// reported first, bypassing the output capture of the test harness.
-fn smallest_plan(hunt: &Hunt, found: &FoundAnomaly) -> String {
-    let Some(trial) = hunt.repeat(found).filter(|_| found.find.anomaly.can_be_shrunk()) else {
-        return "# This anomaly cannot be shrunk.".to_owned();
-    };
-    let file = format!("{}/failed-{}.scenario.toml", env!("CARGO_TARGET_TMPDIR"), trial.plan.name);
-    std::fs::write(&file, to_toml(&trial.plan)).expect("the target directory is writable");
-    let text = format!("{}\n  retrial run {file}\nShrinking this plan...\n", found.find);
-    std::io::stderr().write_all(text.as_bytes()).expect("stderr is writable");
-    let origin = format!("From seed {} of the campaign {}.", trial.seed, found.space);
-    shrink(trial, found.find.clone(), threads(), |_| {}).to_file(&origin)
-}
-
-/// Formats a failure. The last line is the command that reproduces it.
-fn failure_report(
-    campaign: &Campaign,
-    summary: &Summary,
-    first: &FoundAnomaly,
-    smallest: &str,
-) -> String {
-    let all =
-        summary.found.iter().map(|it| format!("  seeds {:?}: {}\n", it.seeds, it.find.anomaly));
-    format!(
-        "\n{}\nthe first is {}\n\n\
-         the smallest plan that still shows it, as a scenario file:\n\n{smallest}\n\n\
-         claim      {}\n\
-         reproduce  cargo run -- hunt {} --seeds {}\n",
-        all.collect::<String>(),
-        first.find,
-        campaign.claim,
-        campaign.name,
-        first.seeds[0],
-    )
 }
 
 /// Checks that the campaign reached all of its required states and obtained a verdict for every guarantee it claims.
@@ -102,7 +30,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use retrial_plan::Guarantee;
-    use retrial_scenario::Scenario;
+    use retrial_scenario::{Scenario, to_toml};
     use retrial_search::campaign::{DELIVERY, general_campaigns};
 
     use super::*;
@@ -119,28 +47,6 @@ mod tests {
                 assert_eq!(scenario.plan, plan, "{text}");
             }
         }
-    }
-
-    #[test]
-    fn a_failure_report_has_the_shrunk_plan_and_a_command() {
-        let hunt = hunt_of("acks1-failover", 0..=9);
-        let mut summary = Summary::default();
-        let ended = hunt.run(0, 1, |of_seed| {
-            summary.merge(of_seed);
-            if summary.found.is_empty() {
-                ControlFlow::Continue(())
-            } else {
-                ControlFlow::Break(())
-            }
-        });
-        ended.unwrap();
-        let first = &summary.found[0];
-        let report = failure_report(&DELIVERY, &summary, first, &smallest_plan(&hunt, first));
-        assert!(report.contains("[[step]]") && report.contains("is not in the log"), "{report}");
-        assert!(
-            report.ends_with(&format!("hunt delivery --seeds {}\n", first.seeds[0])),
-            "{report}"
-        );
     }
 
     #[test]

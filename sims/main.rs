@@ -1,8 +1,6 @@
-//! Randomised simulation tests: campaigns generate plans from seeds and search for a trial that violates a guarantee.
+//! Seeded simulations. `delivery.rs` and `library.rs` are good examples of the library, and `scenarios.rs` runs the files.
 //!
-//! `cargo test --test sims` runs a few seeds of each campaign. `RETRIAL_SEEDS=0..=999` or `RETRIAL_SEED=17` selects
-//! other seeds for it, and `-- --ignored` runs the long campaigns instead. A failure prints the command that reproduces
-//! it.
+//! `RETRIAL_SEEDS=0..1000` or `RETRIAL_SEED=17` selects other seeds, and `-- --ignored` runs the long campaigns instead.
 
 // Tests read the environment, and panic if a check fails.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
@@ -12,9 +10,21 @@ use retrial_allocator as _;
 mod campaigns;
 mod causes;
 mod coverage;
+mod delivery;
 mod digests;
 mod hunt;
 mod laws;
-mod seeds;
+mod library;
 mod settings;
 mod standard;
+
+/// The README's test. Its example project has it too, but is built only at night.
+#[path = "../examples/library/tests/billing.rs"]
+mod readme;
+
+#[test]
+fn the_readme_shows_the_test_of_the_example() {
+    assert!(
+        include_str!("../README.md").contains(include_str!("../examples/library/tests/billing.rs"))
+    );
+}

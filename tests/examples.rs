@@ -192,3 +192,11 @@ fn run_listed(directory: &str) {
     }
     assert!(failed.is_empty(), "\n{failed}");
 }
+
+/// The applications themselves are not in the repository.
+#[test]
+fn the_scenarios_of_public_applications_are_valid() {
+    for sim in retrial::Sim::load_dir("tests/fixtures/applications") {
+        sim.scenario();
+    }
+}

@@ -32,7 +32,6 @@ mod oracle;
 mod outputs;
 mod outside;
 mod programs;
-mod scenarios;
 mod search;
 mod serve;
 mod servers;

@@ -16,7 +16,7 @@ use retrial_scenario::Scenario;
 use retrial_trial::{run_trial, sweep};
 use retrial_verdicts::{Checker, Trial, Verdict};
 
-use crate::seeds::seeds;
+use retrial::seeds;
 use second_opinion::Trace;
 
 /// Each seed has two trials: one with further steps, and one without.

@@ -76,3 +76,5 @@ pub use args::command;
 pub use dispatch::main;
 pub use exit::Exit;
 pub use help::{ENVIRONMENT, EXIT_CODES, SERVE_EXIT_CODES};
+#[cfg(feature = "programs")]
+pub use retrial_check::Fault;

@@ -44,3 +44,8 @@ pub use network::{Endpoint, KeepAlive, LinkControl, LinkOptions, Message, TcpTim
 pub use probability::{Latency, Probability};
 pub use trace::Digest;
 pub use world::{World, WorldOptions};
+
+/// Returns the virtual time of the world that runs on this thread, if one does.
+pub fn virtual_time() -> Option<std::time::Duration> {
+    Some(madsim::time::TimeHandle::try_current()?.elapsed())
+}

@@ -98,7 +98,7 @@ pub use security::{HTTPS_PORT, SecurityPlan};
 pub use server::{Paths, ServerKind, ServerPlan, SetupPlan};
 pub use service::{RealServer, RoutePlan, ServiceKind, ServicePlan};
 pub use text::{shortened, truncated};
-pub use top_level::{End, NetworkPlan, Plan, Resolved, RunPlan, Step};
+pub use top_level::{Code, End, NetworkPlan, Plan, Resolved, RunPlan, Step};
 pub use trigger::{EventName, Trigger};
 
 /// Settings by Kafka's property names, with their values as strings.

@@ -1,6 +1,6 @@
 //! The top-level [`Plan`], with its run options, network and steps.
 
-use std::fmt;
+use std::{any::Any, fmt, sync::Arc};
 
 use indexmap::IndexMap;
 use retrial_historical_bugs::HistoricalBugs;
@@ -14,6 +14,16 @@ use super::{
     SpanShape, TopicPlan, Trigger,
 };
 
+/// A function that the workload runs as a client. Its type is known only there, and it equals only itself.
+#[derive(Clone, Debug)]
+pub struct Code(pub Arc<dyn Any + Send + Sync>);
+
+impl PartialEq for Code {
+    fn eq(&self, other: &Code) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs, reason = "a doc line would be part of the schema")]
@@ -26,6 +36,9 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(skip)]
     pub folder: String,
+    /// The Rust code that replaces the `app` of a producer or a group, by its name. Only the library sets it.
+    #[serde(skip)]
+    pub code: IndexMap<String, Code>,
     /// The claim that the scenario demonstrates. It defaults to the name of the file.
     pub title: String,
     /// The Kafka release whose defaults apply: 4.1.
@@ -101,6 +114,7 @@ impl Plan {
         Plan {
             name: String::new(),
             folder: String::new(),
+            code: IndexMap::new(),
             title: title.into(),
             kafka: profile(),
             ignored: Vec::new(),

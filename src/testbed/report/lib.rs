@@ -65,8 +65,7 @@ pub use summary::summarise;
 pub use sweep::{failure_details, failure_message, sweep_holds, sweep_line, sweep_summary};
 pub use tally::{Failure, Tally};
 pub use text::count;
-pub(crate) use timeline::timeline;
-pub use timeline::{Line, timeline_lines};
+pub use timeline::{Line, timeline, timeline_lines};
 pub use trace::{read_trace, write_trace};
 pub use verdicts::{as_expected, expectations, variant_line};
 

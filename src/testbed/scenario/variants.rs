@@ -11,7 +11,7 @@ use super::tree::{Entry, NAMED, Node, Table, Value};
 use super::{glossary::did_you_mean, metadata::VariantForm, read::read};
 
 /// The top-level keys that variants and `--set` can change. The others apply to the scenario as a whole.
-const SECTIONS: [&str; 16] = [
+const SECTIONS: [&str; 17] = [
     "run",
     "network",
     "cluster",
@@ -28,6 +28,7 @@ const SECTIONS: [&str; 16] = [
     "setup",
     "contract",
     "ignored",
+    "chaos",
 ];
 
 /// A modified copy of the scenario's plan.

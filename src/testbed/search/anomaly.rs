@@ -71,7 +71,8 @@ pub struct Find {
 }
 
 impl Find {
-    fn new(trial: &Trial, anomaly: Anomaly, what: &str, why: &[Evidence]) -> Find {
+    /// Returns a find with this description and evidence.
+    pub fn new(trial: &Trial, anomaly: Anomaly, what: &str, why: &[Evidence]) -> Find {
         let mut find = Find {
             anomaly,
             of: String::new(),
@@ -136,7 +137,7 @@ impl Find {
     }
 
     /// Returns a find if `retrial run` would fail this trial of a scenario file.
-    pub(crate) fn of_unmet(trial: &Trial) -> Option<Find> {
+    pub fn of_unmet(trial: &Trial) -> Option<Find> {
         if as_expected(trial) {
             return None;
         }

@@ -25,8 +25,8 @@ mod summary;
 #[cfg(test)]
 mod tests;
 
-pub use anomaly::{Anomaly, Find, finds};
+pub use anomaly::{Anomaly, Find, finds, unexpected};
 pub use search::{Hunt, Shard};
 pub use search_space::SearchSpace;
-pub use shrink::{Shrunk, shrink};
+pub use shrink::{Shrunk, shrink, shrink_steps};
 pub use summary::{FoundAnomaly, Summary};

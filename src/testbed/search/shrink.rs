@@ -35,7 +35,8 @@ pub struct Shrunk {
 /// Shrinks a trial's plan while it still shows the anomaly of `find`. `progress` is called for each smaller plan that
 /// is kept. The result does not depend on the number of threads.
 pub fn shrink(trial: Trial, find: Find, threads: usize, progress: impl FnMut(&Shrunk)) -> Shrunk {
-    let mut search = Search { best: Shrunk { trial, find, trials: 0 }, threads, progress };
+    let mut search =
+        Search { best: Shrunk { trial, find, trials: 0 }, threads, progress, finds: &finds };
     let focused = focused(&search.best);
     let is_focused = search.keep_first(vec![focused], 1).is_some();
     // The state is wrong without faults, too. Any smaller workload would differ from the stated result.
@@ -48,6 +49,17 @@ pub fn shrink(trial: Trial, find: Find, threads: usize, progress: impl FnMut(&Sh
     while search.round(&REDUCTIONS, SEEDS) {}
     search.best
 }
+
+/// Removes steps while `finds` still reports the anomaly. The workload stays, because `finds` may depend on its size.
+pub fn shrink_steps(trial: Trial, find: Find, threads: usize, finds: Finds<'_>) -> Shrunk {
+    let best = Shrunk { trial, find, trials: 0 };
+    let mut search = Search { best, threads, progress: |_: &Shrunk| {}, finds };
+    while search.round(&[fewer_steps], 1) {}
+    search.best
+}
+
+/// Returns the anomalies of a trial.
+type Finds<'a> = &'a (dyn Fn(&Trial) -> Vec<Find> + Sync);
 
 /// Returns the plan with only the expectation about the anomaly. If it expected the guarantee to hold, it still does,
 /// so the scenario fails until the cause is fixed.
@@ -107,13 +119,14 @@ fn wrong_state(shrunk: &Shrunk) -> Option<Expectation> {
     }))
 }
 
-struct Search<F> {
+struct Search<'a, F> {
+    finds: Finds<'a>,
     best: Shrunk,
     threads: usize,
     progress: F,
 }
 
-impl<F: FnMut(&Shrunk)> Search<F> {
+impl<F: FnMut(&Shrunk)> Search<'_, F> {
     /// Applies each reduction until it stops succeeding, trying `seeds` seeds per plan. True if the plan changed.
     fn round(&mut self, reductions: &[Reduction], seeds: u64) -> bool {
         let mut has_changed = false;
@@ -156,7 +169,7 @@ impl<F: FnMut(&Shrunk)> Search<F> {
 
     /// Returns the first job that shows the anomaly. Later jobs that have not started by then are skipped.
     fn first_showing(&self, jobs: &[Job]) -> Option<(usize, Trial, Find)> {
-        let best = &self.best;
+        let (best, finds) = (&self.best, self.finds);
         let first: Lock<Option<(usize, Trial, Find)>> = Lock::new(None);
         let numbered: Vec<(usize, &Job)> = jobs.iter().enumerate().collect();
         sweep(
@@ -165,7 +178,7 @@ impl<F: FnMut(&Shrunk)> Search<F> {
             |&(at, job)| {
                 let is_needed = first.lock().as_ref().is_none_or(|(known, ..)| at < *known);
                 let trial = is_needed.then(|| job.run())?;
-                let find = best.shown_by(&trial)?;
+                let find = best.shown_by(&trial, finds)?;
                 let mut first = first.lock();
                 if first.as_ref().is_none_or(|(known, ..)| at < *known) {
                     *first = Some((at, trial, find));
@@ -181,7 +194,7 @@ impl<F: FnMut(&Shrunk)> Search<F> {
 impl Shrunk {
     /// Returns the same anomaly in another trial, unless that is much longer, has steps that never fire, or ends in
     /// another way.
-    fn shown_by(&self, other: &Trial) -> Option<Find> {
+    fn shown_by(&self, other: &Trial, finds: Finds<'_>) -> Option<Find> {
         let ends_alike =
             std::mem::discriminant(&other.end) == std::mem::discriminant(&self.trial.end);
         let is_short = other.history.events.len() <= self.trial.history.events.len() * 5 / 4;

@@ -19,6 +19,7 @@ mod workload;
 pub use acts::{ActKind, Acts};
 pub use runner::{Job, run_traced, run_trial, run_trial_with_messages, sweep, without_faults};
 pub use watch::{Occurrence, occurrences};
+pub use workload::user;
 
 /// How real programs and Apache Kafka plug into a trial.
 ///

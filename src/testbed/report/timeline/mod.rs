@@ -21,5 +21,5 @@ mod replicas;
 mod shares;
 mod steps;
 
-pub(crate) use page::timeline;
+pub use page::timeline;
 pub use page::{Line, timeline_lines};

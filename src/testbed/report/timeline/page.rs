@@ -83,7 +83,7 @@ pub fn timeline_lines(trial: &Trial) -> Vec<Line> {
 }
 
 /// Renders the timeline with colours. The text ends with a newline.
-pub(crate) fn timeline(report: &Report, layout: &Layout) -> String {
+pub fn timeline(report: &Report, layout: &Layout) -> String {
     layout.finish(lay_out(report, &merge_bursts(super::build::lines(&report.trial)), layout))
 }
 

@@ -17,7 +17,7 @@ use super::small_clusters::{Setting, plans};
 use super::snapshots::SNAPSHOTS;
 use super::stress::STRESS_CAMPAIGNS;
 use super::{
-    actors::config, blank::set, campaign::Campaign, delivery::DELIVERY, nemeses::Nemesis,
+    actors::config, blank::set, definition::Campaign, delivery::DELIVERY, nemeses::Nemesis,
     pipelines::TRANSACTIONS,
 };
 use super::{groups::GROUPS, maintenance::MAINTENANCE, queues::QUEUES, replication::REPLICATION};

@@ -11,7 +11,7 @@ use super::actors::{config, group, named_groups, named_producers, producer, topi
 use super::blank::{blank, cluster, topic};
 use super::faults::{Kinds, Targets, faults, kinds};
 use super::swarm::varied;
-use super::{campaign::Campaign, claims::claims};
+use super::{claims::claims, definition::Campaign};
 
 /// Clients with safe settings on brokers without replication.
 pub const DELIVERY: Campaign = Campaign {

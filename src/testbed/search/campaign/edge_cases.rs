@@ -16,8 +16,8 @@ use super::steps::{GeneratedAction, link, node, span, step};
 use super::swarm::varied;
 use super::{
     blank::set,
-    campaign::Campaign,
     claims::{except, keep_claims},
+    definition::Campaign,
     faults::crash,
     maintenance, replication,
 };

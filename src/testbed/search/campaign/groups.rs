@@ -18,7 +18,7 @@ use super::claims::{claims, except};
 use super::faults::{crash, on_links, pause};
 use super::steps::{GeneratedAction, link, node, span, step, steps};
 use super::swarm::varied;
-use super::{campaign::Campaign, pipelines};
+use super::{definition::Campaign, pipelines};
 
 /// Groups of both protocols on three brokers.
 pub const GROUPS: Campaign = Campaign {

@@ -11,7 +11,7 @@ use retrial_verdicts::CoverageGoal;
 use super::actors::{config, first_partition, topic_name, up_to};
 use super::nemeses::{after, one_way, step, when};
 use super::pipelines::{self, PIPELINE, PRODUCER};
-use super::{blank::set, campaign::Campaign, steps::span};
+use super::{blank::set, definition::Campaign, steps::span};
 
 pub(super) const LATE_PRODUCER: Campaign = Campaign {
     name: "transactions-late-producer",

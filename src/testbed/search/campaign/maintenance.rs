@@ -15,7 +15,7 @@ use super::blank::{blank, cluster, topic};
 use super::claims::{claims, has, keeps_order, never_duplicates, writers};
 use super::steps::{GeneratedAction, node, span, steps};
 use super::swarm::varied;
-use super::{campaign::Campaign, faults::crash};
+use super::{definition::Campaign, faults::crash};
 
 /// All client libraries on topics with retention and compaction.
 pub const MAINTENANCE: Campaign = Campaign {

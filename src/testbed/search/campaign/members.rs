@@ -13,7 +13,7 @@ use super::actors::{config, named_groups, named_producers, topic_name, up_to, wr
 use super::blank::{blank, cluster, topic};
 use super::steps::{GeneratedAction, links_between, node, span, steps};
 use super::{
-    campaign::Campaign,
+    definition::Campaign,
     faults::{crash, delay, pause},
 };
 

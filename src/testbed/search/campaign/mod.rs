@@ -6,7 +6,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `campaign` | the [`Campaign`] type |
+//! | `definition` | the [`Campaign`] type |
 //! | `catalogue` | the list of all campaigns, and the historical bugs that they must find |
 //! | `delivery`, `replication`, `pipelines`, `groups`, `queues`, `maintenance` | one general campaign each |
 //! | `edge_cases`, `snapshots` | other campaigns' plans, with settings that reach edge cases |
@@ -19,9 +19,9 @@
 mod actors;
 mod admin_operations;
 mod blank;
-mod campaign;
 mod catalogue;
 mod claims;
+mod definition;
 mod delivery;
 mod edge_cases;
 mod fault_patterns;
@@ -42,8 +42,8 @@ mod steps;
 mod stress;
 mod swarm;
 
-pub use campaign::Campaign;
 pub use catalogue::*;
+pub use definition::{Campaign, draw};
 pub use delivery::DELIVERY;
 pub use queues::QUEUES;
 pub use replication::REPLICATION;

@@ -19,7 +19,7 @@ use retrial_verdicts::CoverageGoal;
 use super::actors::{config, topic_name, up_to, writer};
 use super::blank::{blank, topic};
 use super::blank::{cluster, set};
-use super::campaign::Campaign;
+use super::definition::Campaign;
 use super::faults::{crash, on_links, pause, power_loss};
 use super::steps::{GeneratedAction, link, node, span, steps};
 use super::swarm::varied;

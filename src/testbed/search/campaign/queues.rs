@@ -10,7 +10,7 @@ use super::actors::{config, named_groups, named_producers, producer, topic_name,
 use super::blank::{blank, cluster, topic};
 use super::faults::{Kinds, Targets, faults, kinds};
 use super::swarm::varied;
-use super::{campaign::Campaign, steps::span};
+use super::{definition::Campaign, steps::span};
 
 /// Share groups on three brokers with replication.
 pub const QUEUES: Campaign = Campaign {

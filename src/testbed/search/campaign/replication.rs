@@ -33,8 +33,8 @@ use super::actors::{
 };
 use super::blank::{blank, topic};
 use super::blank::{cluster, set};
-use super::campaign::Campaign;
 use super::claims::claims;
+use super::definition::Campaign;
 use super::faults::{
     crash, delay, full_disk, hold, network_partition, pause, power_loss, reset, slow_disk,
 };

@@ -10,7 +10,7 @@ use retrial_verdicts::CoverageGoal::{ControllerMoved, PowerLost};
 use super::small_clusters::{self, Setting};
 use super::steps::{GeneratedAction, node, span, step};
 use super::swarm::{values_of, varied};
-use super::{actors::config, blank::set, campaign::Campaign};
+use super::{actors::config, blank::set, definition::Campaign};
 
 /// The plans of `quorum`, a minute later, with a node that was away.
 pub const SNAPSHOTS: Campaign = Campaign {

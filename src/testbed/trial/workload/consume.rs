@@ -24,9 +24,9 @@ use super::{
 use kafkajs::Handling;
 
 /// Timeout of one poll: short enough for auto-commit and a stop, long enough to cost little.
-const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// `KafkaConsumer.DEFAULT_CLOSE_TIMEOUT_MS`.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The topics or partitions that a consumer reads.
 pub(super) enum Reads {
@@ -108,16 +108,13 @@ pub(super) fn program(app: Arc<ConsumerApp>) -> Program {
 
 impl Run {
     async fn begin(app: Arc<ConsumerApp>, env: &Env, start: u32) -> Result<Self, ClientError> {
-        let observer = Arc::new(app.recorder.clone());
         let mut sending = app.output.as_ref().map(|output| {
             RecordedProducer::new(env, &app.bootstrap, output.config.clone(), &app.recorder, start)
         });
         if let Some(sending) = &mut sending {
             sending.initialise().await?;
         }
-        let config = app.control.deployed().unwrap_or_else(|| app.config.clone());
-        let config = ConsumerConfig { policy: app.config.policy, ..config };
-        let consumer = Consumer::new(env, &app.bootstrap, config, Some(observer))?;
+        let consumer = app.consumer(env)?;
         let mut workers = Vec::new();
         if app.app.steps.contains(&LoopStep::HandOff) {
             for worker in 0..app.app.workers.max(1) {
@@ -478,13 +475,20 @@ async fn work(mut handler: Handler, mut records: mpsc::UnboundedReceiver<PolledR
 }
 
 impl ConsumerApp {
-    fn delivery(&self, partition: &TopicPartition, record: &ConsumerRecord) -> Delivery {
+    /// Creates its client, with the settings of the latest deployment.
+    pub fn consumer(&self, env: &Env) -> Result<Consumer, ClientError> {
+        let config = self.control.deployed().unwrap_or_else(|| self.config.clone());
+        let config = ConsumerConfig { policy: self.config.policy, ..config };
+        Consumer::new(env, &self.bootstrap, config, Some(Arc::new(self.recorder.clone())))
+    }
+
+    pub fn delivery(&self, partition: &TopicPartition, record: &ConsumerRecord) -> Delivery {
         let id = self.real.identify(partition, stored(record));
         Delivery { partition: partition.clone(), offset: record.offset, record: id }
     }
 
     /// Records the result of one poll in the history, and returns its records.
-    fn record_poll(&self, delivered: Vec<Delivery>) -> Vec<PolledRecord> {
+    pub fn record_poll(&self, delivered: Vec<Delivery>) -> Vec<PolledRecord> {
         let event = ProgramEvent::Polled { records: delivered.clone() };
         let polled = self.recorder.record(None, event);
         let batch = delivered.into_iter().map(|Delivery { partition, offset, record: id }| {

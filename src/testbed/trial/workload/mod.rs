@@ -22,6 +22,7 @@ mod sending;
 mod serial;
 mod stall;
 mod stories;
+pub mod user;
 
 pub(crate) use actors::Actors;
 pub(crate) use audit::{Auditor, FinalState, audit_program};

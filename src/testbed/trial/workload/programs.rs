@@ -10,7 +10,7 @@ use retrial_plan::{GroupPlan, Plan, Span};
 use super::consume::{self, ConsumerApp, Reads};
 use super::produce::{self, ProducerApp};
 use super::{Actors, handle::Output, observe::ClientRecorder};
-use super::{Progress, Schedule, serial::Pacer, stories::Stories};
+use super::{Progress, Schedule, serial::Pacer, stories::Stories, user};
 
 /// Installs every simulated producer, member and reader of the plan on its machine, without starting it.
 ///
@@ -26,6 +26,7 @@ pub(crate) fn add_clients(
 ) -> Result<(), Vec<ConfigError>> {
     let pacer = schedule.map(|schedule| Arc::new(Pacer::new(plan, schedule, progress)));
     let stories = Stories::of(plan, progress);
+    let of_user = |node: &str, main| user::program(node, machines, &progress.user, main);
     let policy = plan.historical_bugs.producer;
     for (name, producer) in plan.producers.iter().filter(|(_, plan)| !plan.is_program()) {
         let app = ProducerApp {
@@ -46,7 +47,11 @@ pub(crate) fn add_clients(
             is_paced: plan.run.paced,
             machines: machines.clone(),
         };
-        add(machines, name, produce::program(Arc::new(app)), producer.app.restart_after);
+        let program = match plan.code.get(name) {
+            Some(code) => of_user(name, user::producer(Arc::new(app), code.clone())),
+            None => produce::program(Arc::new(app)),
+        };
+        add(machines, name, program, producer.app.restart_after);
     }
     let members =
         plan.groups.iter().filter(|(_, group)| !group.is_program()).flat_map(|(name, group)| {
@@ -71,7 +76,11 @@ pub(crate) fn add_clients(
             control: actors.control(member),
             real: Arc::clone(&progress.real),
         };
-        add(machines, member, consume::program(Arc::new(app)), group.app.restart_after);
+        let program = match plan.code.get(name) {
+            Some(code) => of_user(member, user::member(Arc::new(app), code.clone())),
+            None => consume::program(Arc::new(app)),
+        };
+        add(machines, member, program, group.app.restart_after);
     }
     for (name, reader) in &plan.readers {
         let app = ConsumerApp {

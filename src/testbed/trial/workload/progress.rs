@@ -97,6 +97,7 @@ pub struct Progress {
     pub plan: Arc<Plan>,
     pub account: Lock<Account>,
     pub(crate) real: Arc<dyn RealClients>,
+    pub(crate) user: Arc<super::user::Shared>,
     transactions: Transactions,
     stall_timeout: StallTimeout,
 }
@@ -121,7 +122,14 @@ impl Progress {
         };
         let account = Account::new(&plan, setup);
         let stall_timeout = StallTimeout::of(&plan);
-        Progress { plan, account: Lock::new(account), transactions, real, stall_timeout }
+        Progress {
+            plan,
+            account: Lock::new(account),
+            transactions,
+            real,
+            user: Arc::default(),
+            stall_timeout,
+        }
     }
 
     /// Returns the logs that show what a group, a reader or a real consumer can read, if the trial has transactions.
@@ -308,6 +316,10 @@ impl Progress {
                 members.find_map(|member| self.real.pending_work(self, account, member, machines))
             })
             .or_else(|| account.unassigned(group, &self.plan, machines))
+            .or_else(|| {
+                let is_held = self.plan.code.contains_key(name) && self.user.has_records();
+                is_held.then(|| format!("{name} holds records"))
+            })
     }
 
     /// Describes the first group that has not settled.

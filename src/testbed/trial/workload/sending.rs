@@ -136,6 +136,13 @@ impl RecordedProducer {
         true
     }
 
+    /// Records the outcomes that have arrived, without waiting.
+    pub(crate) fn record_known_outcomes(&mut self) {
+        while let Some(Some(ended)) = self.pending.next().now_or_never() {
+            self.record_outcome(ended);
+        }
+    }
+
     fn record_outcome(&mut self, (sent, result): (Sent, Result<RecordMetadata, SendError>)) {
         let Sent { id, invoked, mut partition } = sent;
         let (outcome, offset) = match result {
@@ -215,9 +222,7 @@ impl RecordedProducer {
             };
             let ended = self.during(call).await;
             // All sends have ended with the transaction.
-            while let Some(Some(ended)) = self.pending.next().now_or_never() {
-                self.record_outcome(ended);
-            }
+            self.record_known_outcomes();
             self.in_transaction &= ended.is_err();
             let outcome = ended.as_ref().map_or_else(ClientError::outcome, |_| Outcome::Ok);
             self.recorder.record(None, ProgramEvent::TransactionEnded { result, outcome });

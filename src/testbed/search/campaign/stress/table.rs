@@ -8,7 +8,7 @@ use super::logs::{cleanup, producers, quorum, replication};
 use super::members::{classic_group, group, pipeline, pipeline_stalls, queue};
 use super::parts::{plain, shorten_timeouts};
 use super::transactions::{late_requests, transactions, zombies};
-use crate::campaign::campaign::Campaign;
+use crate::campaign::definition::Campaign;
 use crate::campaign::{groups, pipelines, queues};
 
 macro_rules! stress_campaigns {

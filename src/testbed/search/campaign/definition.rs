@@ -22,12 +22,7 @@ pub struct Campaign {
 impl Campaign {
     /// Returns the plan for a seed, which is the same on any machine. Every plan expects `protocol-conformance`.
     pub fn plan(&self, seed: u64) -> Arc<Plan> {
-        let mut bytes = [0; 32];
-        bytes[..8].copy_from_slice(&seed.to_le_bytes());
-        let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
-        let mut runner = TestRunner::new_with_rng(Config::default(), rng);
-        let tree = (self.strategy)().new_tree(&mut runner).expect("the strategy filters nothing");
-        let mut plan = tree.current();
+        let mut plan = draw(&(self.strategy)(), seed);
         plan.name = format!("{}-{seed}", self.name);
         plan.run.seed = seed;
         // A shutdown may coincide with a registration. Kafka then tolerates no power loss.
@@ -37,4 +32,17 @@ impl Campaign {
         plan.expectations.insert(0, Expectation::holds(Guarantee::ProtocolConformance, "cluster"));
         Arc::new(plan)
     }
+}
+
+/// Returns the value of a strategy for a seed, which is the same on any machine.
+///
+/// # Panics
+/// If the strategy rejects too many values.
+pub fn draw<S: Strategy>(strategy: &S, seed: u64) -> S::Value {
+    let mut bytes = [0; 32];
+    bytes[..8].copy_from_slice(&seed.to_le_bytes());
+    let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
+    let mut runner = TestRunner::new_with_rng(Config::default(), rng);
+    let tree = strategy.new_tree(&mut runner).expect("the strategy generates a value");
+    tree.current()
 }

@@ -1,0 +1,131 @@
+//! The test's name, its seeds, its regression file and its log.
+
+use std::ops::{Bound, RangeBounds, RangeInclusive};
+use std::{env, fmt, fs, io::Write as _, path::PathBuf, sync::Once, thread};
+
+use tracing_subscriber::{EnvFilter, fmt::format::Writer};
+
+/// Prepares the process for trials.
+pub(super) fn prepare() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        #[cfg(feature = "programs")]
+        retrial_host::install();
+        let Ok(filter) = env::var("RETRIAL_LOG") else { return };
+        let time: fn(&mut Writer<'_>) -> fmt::Result = |writer| {
+            write!(writer, "{:8.3}s", retrial_sim::virtual_time().unwrap_or_default().as_secs_f64())
+        };
+        // madsim's spans, which name the node, have the level `error`.
+        let filter = EnvFilter::new(format!("madsim=error,{filter}"));
+        let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_timer(time);
+        // This fails only if the test has installed its own.
+        let _ = subscriber.with_ansi(false).with_test_writer().try_init();
+    });
+}
+
+pub(super) fn threads() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
+}
+
+/// Returns the seeds that `RETRIAL_SEED=17` or `RETRIAL_SEEDS=0..1000` selects, or else `default`. It is for your own loops
+/// over [`Sim::run`](crate::Sim::run); the checks call it themselves.
+///
+/// # Panics
+/// If a variable is invalid, or the range is empty or has no end.
+#[track_caller]
+pub fn seeds(default: impl RangeBounds<u64>) -> RangeInclusive<u64> {
+    selected()
+        .or_else(|| inclusive(default))
+        .expect("expected at least one seed and an end, as in 0..1000")
+}
+
+fn inclusive(range: impl RangeBounds<u64>) -> Option<RangeInclusive<u64>> {
+    let first = match range.start_bound() {
+        Bound::Included(first) => *first,
+        Bound::Excluded(before) => before.checked_add(1)?,
+        Bound::Unbounded => 0,
+    };
+    let last = match range.end_bound() {
+        Bound::Included(last) => *last,
+        Bound::Excluded(end) => end.checked_sub(1)?,
+        Bound::Unbounded => return None,
+    };
+    (first <= last).then_some(first..=last)
+}
+
+fn selected() -> Option<RangeInclusive<u64>> {
+    let mut names = ["RETRIAL_SEED", "RETRIAL_SEEDS"].into_iter();
+    let (name, text) = names.find_map(|name| Some((name, env::var(name).ok()?)))?;
+    let number = |text: &str| text.trim().parse::<u64>().ok();
+    let parse = || match (text.split_once("..="), text.split_once("..")) {
+        (Some((first, last)), _) => inclusive(number(first)?..=number(last)?),
+        (_, Some((first, end))) => inclusive(number(first)?..number(end)?),
+        _ => number(&text).map(|seed| seed..=seed),
+    };
+    Some(parse().unwrap_or_else(|| {
+        panic!("{name}: expected a seed like 17 or a range like 0..1000, found `{text}`")
+    }))
+}
+
+/// The test that runs on this thread.
+pub(super) struct Test {
+    /// `None` outside of a test harness, as in a doctest.
+    name: Option<String>,
+}
+
+impl Test {
+    /// The test harness names a thread after its test.
+    pub fn current() -> Self {
+        Test { name: thread::current().name().filter(|name| *name != "main").map(Into::into) }
+    }
+
+    fn file(&self) -> Option<PathBuf> {
+        let name = self.name.as_ref()?.replace("::", ".").replace(['/', '\\'], ".");
+        let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR")?);
+        Some(package.join("retrial-regressions").join(name + ".txt"))
+    }
+
+    /// Returns the seeds that have failed before; none if a variable selects the seeds.
+    pub fn regressions(&self) -> Vec<u64> {
+        let Some(file) = self.file().filter(|_| selected().is_none()) else { return Vec::new() };
+        let text = fs::read_to_string(&file).unwrap_or_default();
+        let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
+        let seeds = lines.zip(1..).filter(|(line, _)| !line.is_empty()).map(|(line, number)| {
+            line.parse().unwrap_or_else(|_| {
+                panic!("{}:{number}: expected a seed, found `{line}`", file.display())
+            })
+        });
+        seeds.collect()
+    }
+
+    /// Remembers the seed, and panics with the report and the command that repeats it.
+    #[track_caller]
+    pub fn fail(&self, seed: u64, report: &str) -> ! {
+        let saved = self.file().map(|file| {
+            let save = || {
+                let known = fs::read_to_string(&file).unwrap_or_default();
+                if known
+                    .lines()
+                    .any(|line| line.split_whitespace().next() == Some(&seed.to_string()))
+                {
+                    return Ok(());
+                }
+                file.parent().map_or(Ok(()), fs::create_dir_all)?;
+                let separator = if known.is_empty() || known.ends_with('\n') { "" } else { "\n" };
+                writeln!(
+                    fs::File::options().append(true).create(true).open(&file)?,
+                    "{separator}{seed}"
+                )
+            };
+            match save() {
+                Ok(()) => format!("saved in   {}\n", file.display()),
+                Err(error) => format!("not saved  {}: {error}\n", file.display()),
+            }
+        });
+        let (saved, name) = (saved.unwrap_or_default(), self.name.as_deref().unwrap_or_default());
+        panic!(
+            "seed {seed} failed\n\n{}\n\n{saved}reproduce  RETRIAL_SEED={seed} cargo test {name}",
+            report.trim_end()
+        )
+    }
+}

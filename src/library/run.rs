@@ -1,0 +1,51 @@
+//! The result of one trial.
+
+use retrial_history::Event;
+use retrial_plan::Guarantee;
+use retrial_report::{Charset, Layout, Report, timeline, trial_page};
+use retrial_verdicts::{Checker, Trial, Verdict};
+
+/// A finished trial: one [`Sim`](crate::Sim) with one seed.
+pub struct Run(pub(super) Trial);
+
+impl Run {
+    /// Returns its seed.
+    pub fn seed(&self) -> u64 {
+        self.0.seed
+    }
+
+    /// Returns a hash of all that happened. The same plan, code and seed give the same one on any machine.
+    pub fn digest(&self) -> String {
+        self.0.digest()
+    }
+
+    /// True if it ran to its end, fired all steps, and met the expectations of its plan. That leaves out predicates.
+    pub fn is_as_expected(&self) -> bool {
+        retrial_report::as_expected(&self.0)
+    }
+
+    /// Returns its history: every send, append, poll, commit and fault, in order.
+    pub fn events(&self) -> &[Event] {
+        &self.0.history.events
+    }
+
+    /// Checks a guarantee of a group, a topic or a producer, whether or not it was expected.
+    pub fn verdict(&self, guarantee: Guarantee, of: &str) -> Verdict {
+        Checker::of(&self.0.history).check(guarantee, of)
+    }
+
+    /// Returns a table of what each machine did, as plain text for `insta::assert_snapshot!`.
+    pub fn timeline(&self) -> String {
+        self.render(timeline)
+    }
+
+    /// Returns what `retrial run` prints: the timeline, the logs, and all verdicts with their evidence.
+    pub fn report(&self) -> String {
+        self.render(|report, layout| trial_page(report, 0, None, layout))
+    }
+
+    fn render(&self, render: fn(&Report, &Layout) -> String) -> String {
+        let layout = Layout::new(Layout::DEFAULT_WIDTH, Charset::Unicode);
+        anstream::adapter::strip_str(&render(&Report::new(self.0.clone()), &layout)).to_string()
+    }
+}
