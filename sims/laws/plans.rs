@@ -23,8 +23,8 @@ pub fn generate(seed: u64) -> Generated {
     for _ in 0..generator.rng.random_range(2..=4) {
         scenario += &generator.fault();
     }
-    // Both trials then have the same timers until the further steps. Of timers with one deadline, madsim fires first
-    // whichever its heap yields, which depends on all others.
+    // Both trials then have the same timers until the further steps. A pending timer may change the order of others that
+    // share a deadline.
     scenario += &step(LATER * 1000, "note", "say = 'later'");
     Generated { scenario, further_steps: generator.further_steps() }
 }
