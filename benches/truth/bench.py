@@ -33,6 +33,7 @@ class Trial:
     seed: int
     counts: Counter = field(default_factory=Counter)
     broken: bool = False  # the ledgers show a violation of the guarantee that the shape is about
+    truth: dict = field(default_factory=dict)  # the violations of each guarantee
     errors: list = field(default_factory=list)
     unknowns: list = field(default_factory=list)
 
@@ -96,6 +97,7 @@ def compare(trial, ledger, verdicts):
         truth = ledger.caller_verdicts(shape)
     if shape.consumer:
         truth |= ledger.group_verdicts("billing", shape)
+    trial.truth = truth
     trial.broken = bool(truth[shape.breaks])
     # Retrial and the ledgers would agree on a loss if a trial ended too early. This check does not let that pass.
     if trial.broken and trial.variant == "base":

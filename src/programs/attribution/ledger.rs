@@ -9,7 +9,7 @@ use std::{
 
 use indexmap::IndexMap;
 use retrial_history::{
-    Change, Content, Delivery, Event, EventId, Field, Medium, NodeName, Output, RecordId,
+    Change, Content, Delivery, EventId, Field, Medium, NodeName, Output, RecordId,
 };
 use retrial_plan::{ContractPlan, Irregularity};
 use retrial_types::{Offset, TopicPartition};
@@ -18,6 +18,7 @@ use rustc_hash::FxHashMap as HashMap;
 use crate::{
     ids::{Ids, Slots, Work, slots},
     items::{Item, items, payload, without_indices},
+    recording::{FinalLogs, Observation},
 };
 
 /// The field that marks the removal of an entry which is older than the trial.
@@ -150,14 +151,6 @@ pub(crate) struct Assumption {
     pub answer: String,
 }
 
-/// What only Kafka's final logs can tell.
-pub trait FinalLogs {
-    /// Returns the number of committed copies of a record.
-    fn copies(&self, record: &RecordId) -> usize;
-    /// True if the group had to process this record of a simulated producer.
-    fn is_required(&self, group: &str, producer: &str, number: u64) -> bool;
-}
-
 pub(crate) struct Write {
     pub event: EventId,
     pub at: u64,
@@ -183,7 +176,7 @@ pub(crate) struct Write {
 
 impl Write {
     /// Returns how often it exists.
-    pub fn copies(&self, logs: &dyn FinalLogs) -> usize {
+    pub fn copies(&self, logs: &FinalLogs) -> usize {
         self.output.record.as_ref().map_or(1, |record| logs.copies(record))
     }
 
@@ -321,12 +314,12 @@ impl Ledger {
     }
 
     /// Returns its last write to the entry that an output changes.
-    pub fn last_write(&self, event: &Event, output: &Output) -> Option<usize> {
+    pub fn last_write(&self, event: &Observation, output: &Output) -> Option<usize> {
         self.entries.get(&entry_key(&event.node, output)?).copied()
     }
 
     /// True if the store itself changes an entry that is in the ledger, because it has recovered.
-    pub fn is_recovery(&self, event: &Event, output: &Output) -> bool {
+    pub fn is_recovery(&self, event: &Observation, output: &Output) -> bool {
         let last = self.last_write(event, output);
         let is_lost = |output: &Output| matches!(output.change, Change::Lost(_));
         last.is_some_and(|it| {
@@ -335,7 +328,7 @@ impl Ledger {
     }
 
     /// Adds a write, and returns its index.
-    pub fn add_write(&mut self, event: &Event, output: &Arc<Output>) -> usize {
+    pub fn add_write(&mut self, event: &Observation, output: &Arc<Output>) -> usize {
         let index = self.writes.len();
         self.sent.extend(output.record.clone().map(|record| (record, index)));
         self.writes.push(Write {
@@ -357,9 +350,9 @@ impl Ledger {
         index
     }
 
-    pub fn on_send_ended(&mut self, record: &RecordId, to: &TopicPartition) {
+    pub fn on_send_ended(&mut self, record: &RecordId, partition: i32) {
         if let Some(index) = self.sent.get(record) {
-            self.writes[*index].partition = Some(to.partition);
+            self.writes[*index].partition = Some(partition);
         }
     }
 

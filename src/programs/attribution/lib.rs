@@ -38,6 +38,7 @@ mod judge;
 mod ledger;
 mod propose;
 mod questions;
+mod recording;
 mod repeats;
 mod retries;
 mod serial;
@@ -50,7 +51,7 @@ mod turns;
 mod unexpected;
 
 pub use fold::{Attribution, Derived};
-pub use ledger::FinalLogs;
 pub use propose::{Inconclusive, PlantedIds, Proposal, hint, looks_like_work, propose};
+pub use recording::{FinalLogs, Observation, Recording};
 pub use serial::SerialRun;
 pub use terms::Terms;

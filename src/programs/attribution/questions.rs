@@ -12,7 +12,8 @@ use retrial_plan::{ContractPlan, Untested};
 use crate::{
     ids::Work,
     judge::Judge,
-    ledger::{Assumption, FinalLogs, Origin, Write},
+    ledger::{Assumption, Origin, Write},
+    recording::FinalLogs,
     terms::Destination,
     unexpected::is_waived,
 };
@@ -24,7 +25,7 @@ pub(crate) type Asked = (Option<EventId>, Question);
 pub(crate) struct Questions<'q> {
     judge: &'q Judge<'q>,
     of: &'q Arc<str>,
-    logs: &'q dyn FinalLogs,
+    logs: &'q FinalLogs,
     /// How often each input has each effect at the end, without any assumption.
     certain: BTreeMap<(Work, usize), usize>,
     /// The assumptions under which it has further ones, each with its write.
@@ -32,7 +33,7 @@ pub(crate) struct Questions<'q> {
 }
 
 impl<'q> Questions<'q> {
-    pub fn new(judge: &'q Judge<'q>, of: &'q Arc<str>, logs: &'q dyn FinalLogs) -> Self {
+    pub fn new(judge: &'q Judge<'q>, of: &'q Arc<str>, logs: &'q FinalLogs) -> Self {
         let (mut certain, mut assumed) = (BTreeMap::new(), Vec::new());
         for write in &judge.ledger.writes {
             let copies = write.copies(logs);

@@ -6,15 +6,14 @@ use std::{
     time::Duration,
 };
 
-use retrial_history::{
-    Change, EventId, Field, History, Medium, Output, ProgramEvent, RecordId, Source,
-};
+use retrial_history::{Change, EventId, Field, Medium, Output, RecordId, Source};
 use retrial_plan::{ContractPlan, Plan};
 
 use crate::{
     ids::{Ids, Work, has_digit, is_time, is_unmistakable, words},
     items::{Fields, Item},
     ledger::{DELETED, Given, Ledger, Origin, Write, entry_key},
+    recording::{Fact, Recording},
     retries::{Retried, retries},
 };
 
@@ -161,46 +160,41 @@ impl Observed<'_> {
 }
 
 impl SerialRun {
-    /// Reads the run of a group or a caller from a history. It knows no classes and no ids yet. `aborted_in` returns the
-    /// first event of a record's transaction, unless that has committed.
-    pub fn of(
-        history: &History,
-        plan: &Plan,
-        name: &str,
-        aborted_in: &dyn Fn(&RecordId) -> Option<EventId>,
-    ) -> Self {
-        let whole = SerialRun::without(history, plan, name, &BTreeSet::new());
-        let sent = whole.ledger.writes.iter().filter_map(|write| write.output.record.as_ref());
-        let aborted =
-            sent.filter_map(|record| Some((record.clone(), aborted_in(record)?))).collect();
+    /// Reads the run of a group or a caller. It knows no classes and no ids yet.
+    pub fn of(recording: &Recording, plan: &Plan, name: &str) -> Self {
+        let whole = SerialRun::without(recording, plan, name, &BTreeSet::new());
+        let aborted = recording.aborted.clone();
         let retries = retries(&whole.ledger, &aborted, plan.contract.get(name), str::to_owned);
         let skipped = BTreeSet::from_iter(retries.iter().map(|[send, _]| send.event));
         let retried = retries.into_iter().filter_map(Retried::new).collect();
         let run = if skipped.is_empty() {
             whole
         } else {
-            SerialRun::without(history, plan, name, &skipped)
+            SerialRun::without(recording, plan, name, &skipped)
         };
         SerialRun { aborted, retried, ..run }
     }
 
-    fn without(history: &History, plan: &Plan, name: &str, skipped: &BTreeSet<EventId>) -> Self {
-        let group = history.setup.groups.get(name);
+    fn without(
+        recording: &Recording,
+        plan: &Plan,
+        name: &str,
+        skipped: &BTreeSet<EventId>,
+    ) -> Self {
+        let group = recording.groups.get(name);
         let is_own = |machine: &Arc<str>| match group {
             Some(group) => group.members.contains(machine),
             None => !plan.has_sink_at(machine),
         };
         let (mut ledger, mut inputs, mut overwritten) = (Ledger::default(), Vec::new(), Vec::new());
         let (mut foreign, mut overwriting) = (BTreeSet::new(), Vec::new());
-        for event in history.events.iter().filter(|event| !skipped.contains(&event.id)) {
-            match event.kind.program() {
-                Some(ProgramEvent::Input(input)) if is_own(&event.node) => {
+        let mut received = Vec::new();
+        for event in recording.observations.iter().filter(|event| !skipped.contains(&event.id)) {
+            match &event.fact {
+                Fact::Input(input) if is_own(&event.node) => {
                     match (&input.source, group) {
-                        (Source::Record(delivery), Some(_))
-                            if history
-                                .setup
-                                .group_reading(name, &delivery.partition.topic.0)
-                                .is_some()
+                        (Source::Record(delivery), Some(group))
+                            if group.inputs.contains(&delivery.partition.topic.0)
                                 && delivery
                                     .record
                                     .as_ref()
@@ -217,8 +211,9 @@ impl SerialRun {
                         _ => continue,
                     }
                     inputs.push(event.at);
+                    received.resize(ledger.inputs.len(), event.at);
                 }
-                Some(ProgramEvent::Output(output)) if output.medium != Medium::View => {
+                Fact::Output(output) if output.medium != Medium::View => {
                     let is_of_store =
                         matches!(output.change, Change::Unknown(_)) && plan.has_sink_at(&output.by);
                     let entry = entry_key(&event.node, output);
@@ -231,21 +226,11 @@ impl SerialRun {
                         overwritten.extend(ledger.last_write(event, output));
                     }
                 }
-                Some(ProgramEvent::SendEnded { record, partition: Some(to), .. }) => {
-                    ledger.on_send_ended(record, to)
-                }
+                Fact::Placed(record, partition) => ledger.on_send_ended(record, *partition),
                 _ => {}
             }
         }
 
-        let is_inside = |client: &Arc<str>| {
-            let machine = client.split('+').next();
-            group.is_some_and(|group| group.members.iter().any(|member| machine == Some(member)))
-        };
-        let groups =
-            history.setup.groups.values().filter(|group| group.members.iter().any(is_inside));
-
-        let end = history.events.last().map(|event| &event.at);
         SerialRun {
             samples: Vec::new(),
             overwritten,
@@ -254,11 +239,12 @@ impl SerialRun {
             aborted: BTreeMap::new(),
             retried: Vec::new(),
             has_event_time: plan.has_event_time(),
-            received: ledger.inputs.iter().map(|input| history.event(input.event).at).collect(),
+            received,
             awaited: plan.output_delay() + ContractPlan::TAIL,
             classes: Vec::new(),
-            reads: groups.flat_map(|group| group.topics.clone()).collect(),
-            times: [inputs.first(), inputs.last(), end].map(|at| at.copied().unwrap_or(0)),
+            reads: group.map(|group| group.reads.clone()).unwrap_or_default(),
+            times: [inputs.first(), inputs.last(), Some(&recording.end)]
+                .map(|at| at.copied().unwrap_or(0)),
             ledger,
         }
     }

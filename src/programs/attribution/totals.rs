@@ -14,7 +14,8 @@ use crate::{
     ids::Work,
     items::{Fields, Item, MASKED, payload},
     judge::Judge,
-    ledger::{DELETED, FinalLogs, Write},
+    ledger::{DELETED, Write},
+    recording::FinalLogs,
     repeats::{Growth, is_reachable, repeated, sums},
     serial::Class,
     template::{contrast, differences, increment, number, quoted, words},
@@ -56,7 +57,7 @@ pub(crate) struct Totals<'t> {
     pub judge: &'t Judge<'t>,
     pub name: &'t str,
     pub destination: &'t Destination,
-    pub logs: &'t dyn FinalLogs,
+    pub logs: &'t FinalLogs,
     pub sent: &'t Sent,
 }
 

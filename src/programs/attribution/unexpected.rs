@@ -13,7 +13,8 @@ use crate::{
     ids::Work,
     items::{Item, payload},
     judge::Judge,
-    ledger::{DELETED, FinalLogs, Write},
+    ledger::{DELETED, Write},
+    recording::FinalLogs,
     repeats::repeated,
     serial::Class,
     template::is_null,
@@ -39,7 +40,7 @@ pub(crate) enum Leftover {
 pub(crate) struct Remains<'r> {
     pub judge: &'r Judge<'r>,
     pub of: &'r str,
-    pub logs: &'r dyn FinalLogs,
+    pub logs: &'r FinalLogs,
 }
 
 impl<'r> Remains<'r> {

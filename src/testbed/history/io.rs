@@ -4,20 +4,22 @@
 use std::{fmt, sync::Arc};
 
 use retrial_events::NodeName;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::{Delivery, RecordId};
 
 /// One scalar of decoded content.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Field {
     /// Its path: `key`, `value.items[2].sku`, `headers.trace`, or the name of a column.
     pub name: Arc<str>,
     /// A string without its quotes, a number, `true`, `false` or `null`.
     pub value: Arc<str>,
-    /// True if its value says nothing about the work, like a serial key or an HTTP header. It is searched for ids, and
-    /// a contract does not list it.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    /// True if it is a JSON value other than a string, so that `25` differs from `"25"`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_literal: bool,
+    /// True if a library or a store usually chooses it, like an HTTP header or a serial key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_incidental: bool,
 }
 
@@ -37,12 +39,12 @@ impl Field {
 }
 
 /// Decompressed and decoded content, as its scalars in document order.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Content {
     /// Their names and values have at most [`Content::MAX_BYTES`] in all.
     pub fields: Vec<Field>,
     /// True if a part was dropped because of a size limit.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_truncated: bool,
 }
 
@@ -55,6 +57,7 @@ impl Content {
         let fields = fields.into_iter().map(|(name, value)| Field {
             name: name.into(),
             value: value.into(),
+            is_literal: false,
             is_incidental: false,
         });
         Content { fields: fields.collect(), is_truncated: false }
@@ -77,7 +80,7 @@ impl fmt::Display for Content {
 }
 
 /// Something that a real program is given to work on.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct Input {
     pub source: Source,
@@ -85,7 +88,7 @@ pub struct Input {
 }
 
 /// Where an input comes from.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Source {
     /// A member has received this record. The event is its machine's, and follows the `Polled`.
@@ -98,7 +101,7 @@ pub enum Source {
 
 /// Something that a real program has written. The event is that of the machine which holds the data: a server, a
 /// service, or else the program's own.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Output {
     /// The name in reports and in contracts: `POST payments/charges`, `table invoices`, `topic receipts`. The
     /// parts that vary between writes are replaced with `*`.
@@ -112,10 +115,10 @@ pub struct Output {
     /// What was written, including the key if that has a meaning. For a removal, what identifies the entry.
     pub content: Content,
     /// Set if it is a record. It then counts once for each committed copy in the final logs.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub record: Option<RecordId>,
     /// The declared effects that it matches.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub effects: Vec<EffectMatch>,
 }
 
@@ -142,7 +145,7 @@ impl fmt::Display for Output {
 }
 
 /// The kind of a destination, and what its protocol says about a write. It says nothing about whether the write matters.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Medium {
     /// A Kafka topic.
@@ -166,7 +169,7 @@ pub enum Medium {
 }
 
 /// What an output does to its destination. A key is unique within the destination on the event's machine.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Change {
     /// It adds something that cannot be taken back.
@@ -194,7 +197,7 @@ impl Change {
 }
 
 /// How an output matches a declared effect.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct EffectMatch {
     /// The effect's [`Observable`](retrial_plan::Observable), as it is displayed.
     pub effect: Arc<str>,

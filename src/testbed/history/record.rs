@@ -3,11 +3,11 @@
 use std::{fmt, str::FromStr, sync::Arc};
 
 use retrial_types::{Offset, Timestamp, TopicPartition};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// Identity of a record: `shop#17`, or `shop#17.2` when the application sent it a second time.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
-#[serde(into = "String")]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
 #[allow(missing_docs)]
 pub struct RecordId {
     pub producer: Arc<str>,
@@ -32,6 +32,14 @@ impl fmt::Display for RecordId {
 impl From<RecordId> for String {
     fn from(id: RecordId) -> String {
         id.to_string()
+    }
+}
+
+impl TryFrom<String> for RecordId {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
     }
 }
 
@@ -72,7 +80,7 @@ pub struct LoggedRecord {
 }
 
 /// A record as a poll returned it.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub struct Delivery {
     pub partition: TopicPartition,

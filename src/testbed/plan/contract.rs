@@ -135,6 +135,10 @@ pub struct Alternative {
     /// value or, with `instead-of`, all of it that the replaced output contains.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub content: IndexMap<String, String>,
+    /// True if the program may choose it without any fault, as one of several mirrors. It needs `instead-of`, and counts as
+    /// that output in every respect.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub mirror: bool,
     /// Why that is acceptable.
     pub reason: String,
 }

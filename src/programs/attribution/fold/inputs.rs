@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use retrial_history::{
-    Change, Content, Delivery, Event, Input, Medium, NodeName, Output, ProgramEvent, Source,
+    Change, Content, Delivery, Input, Medium, NodeName, Output, ProgramEvent, Source,
 };
 
 use super::pipeline::Provenance;
@@ -13,13 +13,14 @@ use crate::{
     ids::{is_time, is_unmistakable},
     judge::Eligible,
     ledger::{Credit, Origin},
+    recording::Observation,
     serial::Class,
 };
 
 impl Subject {
     pub(super) fn on_input(
         &mut self,
-        event: &Event,
+        event: &Observation,
         Input { source, content }: &Input,
         provenance: Option<&Provenance>,
     ) {
@@ -63,7 +64,7 @@ impl Subject {
 
     fn on_record(
         &mut self,
-        event: &Event,
+        event: &Observation,
         delivery: &Delivery,
         content: &Content,
         provenance: Option<&Provenance>,
@@ -122,7 +123,7 @@ impl Subject {
     }
 
     /// A receipt is recorded once its whole response has arrived, and a program may have worked on the beginning by then.
-    fn attribute_early_writes(&mut self, event: &Event, work: crate::ids::Work) {
+    fn attribute_early_writes(&mut self, event: &Observation, work: crate::ids::Work) {
         const MAX_WRITES: usize = 256;
         if !self.terms.has_serial_run || self.ledger.inputs[work].receipts.len() > 1 {
             return;
@@ -199,7 +200,13 @@ impl Subject {
 
     /// Adds an input that is known only by its id, and attributes the earlier writes that have it. Returns false if the id
     /// is not new.
-    pub(super) fn declare(&mut self, origin: Origin, event: &Event, field: &str, id: &str) -> bool {
+    pub(super) fn declare(
+        &mut self,
+        origin: Origin,
+        event: &Observation,
+        field: &str,
+        id: &str,
+    ) -> bool {
         if self.ledger.ids.find_short(id).is_some() {
             return false;
         }
@@ -232,7 +239,7 @@ impl Subject {
         true
     }
 
-    pub(super) fn on_declaration(&mut self, event: &Event, output: &Arc<Output>) {
+    pub(super) fn on_declaration(&mut self, event: &Observation, output: &Arc<Output>) {
         let Role::Input(accepted, all) = &mut self.role else { return };
         if !self.machines.contains(&output.by) && output.medium != Medium::View {
             return;

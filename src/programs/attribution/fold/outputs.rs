@@ -2,20 +2,21 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Change, Delivery, Event, Medium, Output, ProgramEvent};
+use retrial_history::{Change, Delivery, Medium, Output, ProgramEvent};
 use retrial_plan::Action;
 
 use super::subject::Subject;
 use crate::{
     ids::Work,
     judge::Eligible,
+    recording::Observation,
     turns::{Turn, turn},
 };
 
 impl Subject {
     pub(super) fn on_output(
         &mut self,
-        event: &Event,
+        event: &Observation,
         output: &Arc<Output>,
         topic: Option<&Arc<str>>,
         has_faults: bool,
@@ -79,7 +80,7 @@ impl Subject {
         }
     }
 
-    fn on_rejection(&mut self, event: &Event, output: &Output, error: &Arc<str>) {
+    fn on_rejection(&mut self, event: &Observation, output: &Output, error: &Arc<str>) {
         self.ledger.has_bad_record |= self.is_permanent(error);
         for (work, effects) in self.judge().rejected(output) {
             self.emit_about(
@@ -115,7 +116,7 @@ impl Subject {
         })
     }
 
-    fn waive(&mut self, work: Work, event: &Event, output: &Output) {
+    fn waive(&mut self, work: Work, event: &Observation, output: &Output) {
         let input = &self.ledger.inputs[work];
         if let Some(record) = input.receipts.first().and_then(|it| it.delivery.record.clone())
             && self.ledger.waived.insert(input.origin.clone(), None).is_none()

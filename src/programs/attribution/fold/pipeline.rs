@@ -4,13 +4,14 @@
 //! to one from end to end, because the receiver adopts what the sender's judge has found: two records that count as the same
 //! output of the same input are one piece of work.
 
-use retrial_history::{Content, Delivery, Event, EventId, ProgramEvent, Question, RecordId};
+use retrial_history::{Content, Delivery, EventId, ProgramEvent, Question, RecordId};
 use retrial_plan::Untested;
 
 use super::subject::Subject;
 use crate::{
     ids::{Work, slots},
     ledger::{Origin, Write},
+    recording::Observation,
 };
 
 /// What a record is to its sender, unless it is simply an output that was owed.
@@ -64,7 +65,7 @@ impl Subject {
     /// Adopts the provenance of a record that a member has received, before it becomes an input.
     pub(super) fn adopt(
         &mut self,
-        event: &Event,
+        event: &Observation,
         delivery: &Delivery,
         content: &Content,
         provenance: &Provenance,

@@ -7,9 +7,10 @@ use retrial_history::{Change, Deviation, ProgramEvent, Question, Uncertainty};
 use super::subject::{Role, Subject};
 use crate::{
     declared::{Declared, is_removal},
-    ledger::{FinalLogs, Origin},
+    ledger::Origin,
     propose,
     questions::{Questions, waiver_question},
+    recording::FinalLogs,
     terms::Destination,
     totals::{Finding, Sent, Totals},
     unexpected::Remains,
@@ -19,7 +20,7 @@ impl Subject {
     /// Returns how the totals of the required destinations, or of the others, differ from the serial run.
     pub(super) fn totals(
         &self,
-        logs: &dyn FinalLogs,
+        logs: &FinalLogs,
         sent: &Sent,
         are_asked: bool,
     ) -> Vec<(&Destination, Finding)> {
@@ -37,7 +38,7 @@ impl Subject {
     }
 
     /// True if a complete input lacks an output whose waiver is proposed, or an entry its removal.
-    pub(super) fn lacks_asked(&self, logs: &dyn FinalLogs) -> bool {
+    pub(super) fn lacks_asked(&self, logs: &FinalLogs) -> bool {
         let mut left = self.ledger.writes.iter().filter(|write| write.next.is_none());
         if left
             .any(|write| self.terms.must_remove(write) && propose::looks_like_work(&write.output))
@@ -54,7 +55,7 @@ impl Subject {
     }
 
     /// Reports the totals that differ, and the questions.
-    pub(super) fn conclude(&mut self, logs: &dyn FinalLogs, sent: &Sent) {
+    pub(super) fn conclude(&mut self, logs: &FinalLogs, sent: &Sent) {
         let judge = &self.judge();
         let remains = Remains { judge, of: &self.name, logs };
         let mut doubtful = remains.doubtful(|topic| self.reads.contains(topic));

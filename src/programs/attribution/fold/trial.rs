@@ -6,18 +6,16 @@ use std::{
     sync::Arc,
 };
 
-use retrial_history::{
-    Change, Delivery, Deviation, Event, EventKind, MachineEvent, NO_RESPONSE, ProgramEvent,
-    RecordId, Source, TrialEvent,
-};
-use retrial_plan::{EventName, Plan};
+use retrial_history::{Change, Delivery, Deviation, RecordId, Source};
+use retrial_plan::Plan;
 use rustc_hash::FxHashMap as HashMap;
 
 use super::subject::{Derived, Role, Subject};
 use crate::{
     declared::Declared,
-    ledger::{FinalLogs, Origin},
+    ledger::Origin,
     propose::PlantedIds,
+    recording::{Fact, FinalLogs, Observation},
     terms::Terms,
 };
 
@@ -72,9 +70,9 @@ impl Attribution {
     }
 
     /// Folds the next event of the history.
-    pub fn apply(&mut self, event: &Event) -> Vec<Derived> {
-        match &event.kind {
-            EventKind::Program(ProgramEvent::Input(input)) => {
+    pub fn apply(&mut self, event: &Observation) -> Vec<Derived> {
+        match &event.fact {
+            Fact::Input(input) => {
                 let provenance = match &input.source {
                     Source::Record(Delivery { record: Some(record), .. }) => {
                         // A caller has the writes of all programs. Groups come first, and have only their own.
@@ -94,23 +92,23 @@ impl Attribution {
                     }
                 }
             }
-            EventKind::Program(ProgramEvent::Sent { record, topic, .. }) => {
+            Fact::Sent(record, topic) => {
                 self.topics.insert(record.clone(), topic.clone());
             }
-            EventKind::Program(ProgramEvent::SendEnded { record, partition: Some(to), .. }) => {
+            Fact::Placed(record, partition) => {
                 self.subjects
                     .iter_mut()
-                    .for_each(|subject| subject.ledger.on_send_ended(record, to));
+                    .for_each(|subject| subject.ledger.on_send_ended(record, *partition));
             }
-            EventKind::Program(ProgramEvent::Waived { record, with: with @ Some(_) }) => {
+            Fact::Irregular(record, with) => {
                 for subject in &mut self.subjects {
-                    subject
-                        .ledger
-                        .waived
-                        .insert(Origin::Numbered(record.producer.clone(), record.number), *with);
+                    subject.ledger.waived.insert(
+                        Origin::Numbered(record.producer.clone(), record.number),
+                        Some(*with),
+                    );
                 }
             }
-            EventKind::Program(ProgramEvent::Output(output)) => {
+            Fact::Output(output) => {
                 self.has_faults |= matches!(output.change, Change::Rejected(_));
                 let topic = output.record.as_ref().and_then(|it| self.topics.get(it));
                 for subject in &mut self.subjects {
@@ -118,10 +116,10 @@ impl Attribution {
                     subject.on_output(event, output, topic, self.has_faults);
                 }
             }
-            EventKind::Program(act) if act.accepts() => {
+            Fact::Accepted(request) => {
                 for subject in &mut self.subjects {
                     subject.has_accepted |= subject.name == event.node;
-                    if let ProgramEvent::Responded { request, .. } = act
+                    if let Some(request) = request
                         && let Some(work) = subject
                             .ledger
                             .works
@@ -131,24 +129,20 @@ impl Attribution {
                     }
                 }
             }
-            EventKind::Trial(TrialEvent::Milestone { name: EventName::Quiescent }) => {
+            Fact::RoundEnded => {
                 self.has_faults = false;
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.has_bad_record = false);
             }
-            EventKind::Machine(MachineEvent::Started { .. }) => {
+            Fact::Started => {
                 self.subjects.iter_mut().for_each(|it| it.ledger.on_restart(&event.node));
             }
-            EventKind::Trial(TrialEvent::Step { step, .. }) => {
-                let step = self.subjects.first().and_then(|it| it.plan.steps.get(*step));
-                self.has_faults |= !step.is_some_and(|step| step.action.is_routine());
-            }
-            other => self.has_faults |= other.is_error(NO_RESPONSE),
+            Fact::Fault => self.has_faults = true,
         }
         self.subjects.iter_mut().flat_map(|it| it.derived.drain(..)).collect()
     }
 
     /// Returns how the required numbers and final values differ from the serial runs so far.
-    pub fn deviations(&self, logs: &dyn FinalLogs) -> Vec<Deviation> {
+    pub fn deviations(&self, logs: &FinalLogs) -> Vec<Deviation> {
         let findings =
             self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
         findings
@@ -158,12 +152,12 @@ impl Attribution {
     }
 
     /// True if an output whose waiver is proposed is missing so far, or the removal of an entry. No checker waits for it.
-    pub fn lacks_asked(&self, logs: &dyn FinalLogs) -> bool {
+    pub fn lacks_asked(&self, logs: &FinalLogs) -> bool {
         self.subjects.iter().any(|subject| subject.lacks_asked(logs))
     }
 
     /// Returns what follows once all inputs and outputs are known.
-    pub fn finish(&mut self, logs: &dyn FinalLogs) -> Vec<Derived> {
+    pub fn finish(&mut self, logs: &FinalLogs) -> Vec<Derived> {
         for index in 0..self.subjects.len() {
             let own = &self.subjects[index];
             let mut others = self.subjects.iter().filter(|other| other.name != own.name);

@@ -54,7 +54,7 @@ pub(crate) fn mask_line(output: &str, mask: &[String], added: &[String]) -> Stri
 /// Returns the line of a contract that permits an alternative.
 fn permit_line(
     output: &Output,
-    Alternative { instead_of, content, reason }: &Alternative,
+    Alternative { instead_of, content, reason, .. }: &Alternative,
 ) -> String {
     let fields: Vec<_> =
         content.iter().map(|(name, value)| format!("{name:?} = {value:?}")).collect();
@@ -75,6 +75,7 @@ fn alternatives(judge: &Judge<'_>, output: &Output, item: &Item, work: Work) -> 
     let new = |instead_of, content, reason: &str| Alternative {
         instead_of,
         content,
+        mirror: false,
         reason: reason.into(),
     };
     if hint(output).is_some() || terms.setup.contract.waiver(&output.destination).is_some() {

@@ -28,7 +28,7 @@ const MAX_INPUTS: u64 = 2_000;
 const CLOCKS: [i64; 2] = [1_767_225_600_000, 1_767_316_033_250];
 
 /// The fields into which the templates of a plan put another value for each record or request, whenever it is sent.
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug, serde::Serialize, serde::Deserialize)]
 pub struct PlantedIds {
     long: BySample,
     short: BySample,

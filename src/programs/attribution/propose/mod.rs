@@ -27,7 +27,7 @@ mod templates;
 use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
-use retrial_history::Medium;
+use retrial_history::{Breach, Medium};
 use retrial_plan::{CausedOutput, ContractPlan, Level, Plan, matches_masked, matches_pattern};
 
 use self::outputs::{IS_NOT_GENERATED, Obstacle, Runs};
@@ -43,7 +43,7 @@ use crate::{
     declared::Declared,
     serial::SerialRun,
     template::{Known, has_mask, read_value},
-    terms::Destination,
+    terms::{Destination, Terms},
 };
 
 /// A proposed contract.
@@ -57,6 +57,19 @@ pub struct Proposal {
     pub rejection: Option<String>,
     /// The outputs on which slower runs may agree.
     pub inconclusive: Vec<Inconclusive>,
+}
+
+impl Proposal {
+    /// Applies it to the first of its serial runs.
+    pub fn into_terms(self, plan: &Plan, name: &str, run: &mut SerialRun) -> Terms {
+        match self.rejection {
+            _ if !self.disagreements.is_empty() => {
+                Terms::breached(Breach::Disagrees(self.disagreements))
+            }
+            Some(why) => Terms::failed(why),
+            None => Terms::new(plan, name, self.contract, run),
+        }
+    }
 }
 
 /// An output for which the runs give no entry.

@@ -2,7 +2,9 @@
 //! `table/7 total=3` sets the entry 7, and `table/7` deletes it.
 
 mod accounting;
+mod corpus;
 mod equal_sends;
+mod mutations;
 mod properties;
 mod state;
 
@@ -16,7 +18,10 @@ use retrial_plan::{ContractPlan, EventName, Irregularity, Plan};
 use retrial_scenario::{Scenario, contracts};
 use retrial_types::{Offset, TopicPartition};
 
-use crate::{Attribution, FinalLogs, PlantedIds, Proposal, SerialRun, Terms, ids::Ids, propose};
+use crate::{
+    Attribution, FinalLogs, Observation, PlantedIds, Proposal, Recording, SerialRun, Terms,
+    ids::Ids, propose,
+};
 
 fn plan(keys: &str) -> Arc<Plan> {
     let text = format!(
@@ -155,9 +160,9 @@ fn steps(program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> Str
 
 fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> SerialRun {
     let history = history(plan, &steps(program, order, clock));
-    SerialRun::of(&history, plan, "billing", &|record| {
-        Some(history.events[record.producer.parse::<usize>().ok()?].id)
-    })
+    let aborted_in =
+        |record: &RecordId| Some(history.events[record.producer.parse::<usize>().ok()?].id);
+    SerialRun::of(&Recording::of(&history, plan, aborted_in), plan, "billing")
 }
 
 fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposal {
@@ -182,27 +187,23 @@ fn terms(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Terms
     )
 }
 
-struct Complete;
-
-impl FinalLogs for Complete {
-    fn copies(&self, _: &RecordId) -> usize {
-        1
-    }
-
-    fn is_required(&self, _: &str, _: &str, _: u64) -> bool {
-        true
-    }
-}
-
 fn fold(plan: &Arc<Plan>, terms: Option<&Arc<Terms>>, steps: &str) -> Vec<ProgramEvent> {
     let mut attribution = Attribution::new(
         plan,
         &terms.map(|it| ("billing".into(), Arc::clone(it))).into_iter().collect(),
         || planted(plan),
     );
-    let derived: Vec<_> =
-        history(plan, steps).events.iter().flat_map(|it| attribution.apply(it)).collect();
-    derived.into_iter().chain(attribution.finish(&Complete)).map(|it| it.event).collect()
+    let derived: Vec<_> = history(plan, steps)
+        .events
+        .iter()
+        .filter_map(|event| Observation::of(event, plan))
+        .flat_map(|observed| attribution.apply(&observed))
+        .collect();
+    derived
+        .into_iter()
+        .chain(attribution.finish(&FinalLogs::default()))
+        .map(|it| it.event)
+        .collect()
 }
 
 fn judge(program: Program, done: &[u64], rest: &str) -> String {

@@ -1,10 +1,10 @@
 //! Feeds the events of a trial to `retrial_attribution`, and records what follows from them.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
-use retrial_attribution::{Attribution, Derived, FinalLogs};
+use retrial_attribution::{Attribution, Derived, FinalLogs, Observation, Recording};
 use retrial_env::{Instant, Lock};
-use retrial_history::{Deviation, Event, History, RecordId, Recorder, Watcher};
+use retrial_history::{Deviation, Event, History, Recorder, Watcher};
 use retrial_model::Model;
 use retrial_plan::Plan;
 
@@ -19,6 +19,7 @@ pub(super) struct Attributor {
     /// The same, of [`Self::lacks_asked`].
     lacked: Lock<Option<(Instant, bool)>>,
     recorder: Recorder,
+    plan: Arc<Plan>,
 }
 
 impl Attributor {
@@ -33,6 +34,7 @@ impl Attributor {
             last: Lock::default(),
             lacked: Lock::default(),
             recorder: recorder.clone(),
+            plan: Arc::clone(plan),
         });
         recorder.watch(Arc::clone(&this) as _);
         Some(this)
@@ -42,37 +44,36 @@ impl Attributor {
     pub fn deviations(&self, changed: Instant) -> Vec<Deviation> {
         let mut last = self.last.lock();
         last.take_if(|it| it.0 != changed);
-        last.get_or_insert_with(|| (changed, self.attribution.lock().deviations(&Unread))).1.clone()
+        last.get_or_insert_with(|| {
+            (changed, self.attribution.lock().deviations(&FinalLogs::default()))
+        })
+        .1
+        .clone()
     }
 
     /// True if an output whose waiver is proposed is missing so far.
     pub fn lacks_asked(&self, changed: Instant) -> bool {
         let mut last = self.lacked.lock();
         last.take_if(|it| it.0 != changed);
-        last.get_or_insert_with(|| (changed, self.attribution.lock().lacks_asked(&Unread))).1
+        last.get_or_insert_with(|| {
+            (changed, self.attribution.lock().lacks_asked(&FinalLogs::default()))
+        })
+        .1
     }
 
     /// Adds what can be derived only from the finished history.
     pub fn finish(&self, history: &mut History) {
-        let setup = &history.setup;
-        let groups = setup.groups.keys().map(|name| (name, setup.main_group(name)));
-        let groups = groups.filter(|(_, main)| setup.contracts.contains_key(*main));
-        let derived = if !setup.contracts.is_empty() {
-            let model = &Model::of(history);
-            let required = groups.flat_map(|(name, main)| {
-                retrial_guarantees::required_records(model, name).map(move |record| (main, record))
-            });
-            self.attribution.lock().finish(&Logs { model, required: required.collect() })
-        } else {
-            self.attribution.lock().finish(&Unread)
-        };
+        let logs = (!history.setup.contracts.is_empty()).then(|| final_logs(history));
+        let derived = self.attribution.lock().finish(&logs.unwrap_or_default());
         derived.into_iter().for_each(|it| history.append(it.node, it.cause, it.event.into()));
     }
 }
 
 impl Watcher for Attributor {
     fn observe(&self, event: &Event) {
-        self.derived.lock().extend(self.attribution.lock().apply(event));
+        if let Some(observed) = Observation::of(event, &self.plan) {
+            self.derived.lock().extend(self.attribution.lock().apply(&observed));
+        }
     }
 
     fn wants(&self, _: &Event) -> bool {
@@ -87,30 +88,19 @@ impl Watcher for Attributor {
     }
 }
 
-/// Before the logs are read, each record is taken to be in them.
-struct Unread;
-
-impl FinalLogs for Unread {
-    fn copies(&self, _: &RecordId) -> usize {
-        1
-    }
-
-    fn is_required(&self, _: &str, _: &str, _: u64) -> bool {
-        true
-    }
+pub(super) fn final_logs(history: &History) -> FinalLogs {
+    let (setup, model) = (&history.setup, &Model::of(history));
+    let required = setup.groups.keys().flat_map(|name| {
+        let main = setup.main_group(name);
+        retrial_guarantees::required_records(model, name).map(move |record| (main, record))
+    });
+    FinalLogs::new(history, |record| model.stored.surviving_copies(record), required)
 }
 
-struct Logs<'l> {
-    model: &'l Model<'l>,
-    required: BTreeSet<(&'l str, (&'l str, u64))>,
-}
-
-impl FinalLogs for Logs<'_> {
-    fn copies(&self, record: &RecordId) -> usize {
-        self.model.stored.surviving_copies(record)
-    }
-
-    fn is_required(&self, group: &str, producer: &str, number: u64) -> bool {
-        self.required.contains(&(group, (producer, number)))
-    }
+pub(super) fn recording(history: &History, plan: &Plan) -> Recording {
+    let transactions = Model::of(history).transactions;
+    Recording::of(history, plan, |record| {
+        let transaction = transactions.of_record(record)?;
+        transactions.may_be_aborted(record).then_some(transaction.begun)
+    })
 }

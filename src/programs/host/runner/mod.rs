@@ -1,6 +1,7 @@
 //! Runs the trials that have real programs, through [`retrial_trial::plugin`].
 
 mod attribute;
+mod corpus;
 mod drive;
 mod memo;
 mod planted;

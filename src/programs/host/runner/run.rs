@@ -97,10 +97,13 @@ fn run_on_new_thread(
 ) -> (Trial, Vec<Message>, Observations) {
     install();
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
-    let Learnt { terms, caches, .. } = learnt(plan, run_serially);
+    let Learnt { terms, caches, file, .. } = learnt(plan, run_serially);
     let mode = Mode { terms, caches, snapshot: snapshot(plan, run_commands), ..mode };
     let plan = expand(plan, seed, |calm| run_trial(calm, None, seed).history);
-    spawn(&plan, variant, seed, options, mode)
+    let file = file.filter(|_| mode.inspector.is_none());
+    let result = spawn(&plan, variant, seed, options, mode);
+    file.inspect(|serial| super::corpus::save_trial(&result.0, serial));
+    result
 }
 
 fn run_serially(

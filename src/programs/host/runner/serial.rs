@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use retrial_attribution::{Inconclusive, Proposal, SerialRun, Terms, propose};
+use retrial_attribution::{Inconclusive, SerialRun, Terms, propose};
 use retrial_env::WallTime;
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
@@ -22,7 +22,7 @@ use retrial_processes::StartCaches;
 use retrial_schemas::Schemas;
 use retrial_verdicts::{Trial, TrialEnd};
 
-use super::{memo::Memo, planted::planted_ids};
+use super::{attribute::recording, corpus, memo::Memo, planted::planted_ids};
 use retrial_trial::plugin::Schedule;
 
 /// By group or caller.
@@ -35,6 +35,8 @@ pub(super) struct Learnt {
     pub caches: StartCaches,
     /// What remains inconclusive at either pace.
     pub irregular: Vec<(String, Inconclusive)>,
+    /// The file in which the runs are saved for the corpus.
+    pub file: Option<String>,
 }
 
 /// Runs a plan with a seed, a schedule and the wall time of its start.
@@ -180,13 +182,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
         let (mut all, mut inconclusive) = (AllTerms::new(), Vec::new());
         for name in names {
-            let read = |trial: &Trial| {
-                let transactions = Model::of(&trial.history).transactions;
-                SerialRun::of(&trial.history, plan, name, &|record| {
-                    let transaction = transactions.of_record(record)?;
-                    transactions.may_be_aborted(record).then_some(transaction.begun)
-                })
-            };
+            let read = |trial: &Trial| SerialRun::of(&recording(&trial.history, plan), plan, name);
             let of_second = || saved(name).is_none().then(|| failure(&second, name)).flatten();
             let terms = match (failure(&first, name).or_else(of_second), saved(name)) {
                 (Some(terms), _) => terms,
@@ -195,36 +191,32 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                 }
                 (None, None) => {
                     let mut runs = [read(&first), read(&second)];
-                    let proposal = propose(plan, name, &planted, &mut runs, || read(&backlog));
+                    let mut proposal = propose(plan, name, &planted, &mut runs, || read(&backlog));
                     inconclusive
                         .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
-                    match proposal {
-                        Proposal { disagreements, .. } if !disagreements.is_empty() => {
-                            Terms::breached(Breach::Disagrees(disagreements))
-                        }
-                        Proposal { rejection: Some(why), .. } => Terms::failed(why),
-                        Proposal { contract, .. } => {
-                            Terms::new(plan, name, ContractPlan { slow, ..contract }, &mut runs[0])
-                        }
-                    }
+                    proposal.contract.slow = slow;
+                    proposal.into_terms(plan, name, &mut runs[0])
                 }
             };
             all.insert(name.clone(), Arc::new(terms));
         }
-        (all, inconclusive)
+        let file = corpus::save_serial(plan, names, || [&first, &second, &backlog]);
+        Learnt { terms: all, caches: caches.clone(), irregular: inconclusive, file }
     };
-    let (terms, irregular) = at_pace(is_slow);
+    let usual = at_pace(is_slow);
+    let irregular = &usual.irregular;
     // Slow runs of many records take long, so they are made only if the pace matters for a few.
     let of_few = || {
         let key = (key.0.clone(), names.to_vec());
         LEARNT.get(&key, || learn(&key.0, &key.1, run)).irregular
     };
-    if is_slow || inputs == 0 || irregular.is_empty() || (key.0 != *plan && of_few() == irregular) {
-        return Learnt { terms, caches, irregular };
+    if is_slow || inputs == 0 || irregular.is_empty() || (key.0 != *plan && of_few() == *irregular)
+    {
+        return usual;
     }
     match at_pace(true) {
-        (_, remaining) if remaining == irregular => Learnt { terms, caches, irregular },
-        (terms, _) => Learnt { terms, caches, irregular: Vec::new() },
+        slow if slow.irregular == *irregular => usual,
+        slow => Learnt { irregular: Vec::new(), ..slow },
     }
 }
 

@@ -64,6 +64,15 @@ impl Decoder {
 
     /// Adds one field as it is. One that does not fit is dropped, since the start of an id may be another id.
     pub fn scalar(&mut self, name: &str, value: &str) -> &mut Self {
+        self.field(name, value, false)
+    }
+
+    /// Like [`Self::scalar`], for a number or another value that is no string.
+    pub(crate) fn literal(&mut self, name: &str, value: &str) -> &mut Self {
+        self.field(name, value, true)
+    }
+
+    fn field(&mut self, name: &str, value: &str, is_literal: bool) -> &mut Self {
         self.size += (name.len() + value.len()).max(1);
         if self.size > Content::MAX_BYTES {
             self.content.is_truncated = true;
@@ -72,6 +81,7 @@ impl Decoder {
             self.content.fields.push(Field {
                 name: name.into(),
                 value: value.into(),
+                is_literal,
                 is_incidental,
             });
         }
@@ -209,7 +219,7 @@ impl Decoder {
             json::flatten(name, document, |name, scalar| {
                 match scalar {
                     Scalar::String(text) => it.text(name, &text),
-                    Scalar::Other(text) => it.scalar(name, text),
+                    Scalar::Other(text) => it.literal(name, text),
                 };
                 it.size <= Content::MAX_BYTES
             });

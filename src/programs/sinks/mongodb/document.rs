@@ -74,7 +74,7 @@ fn add(decoder: &mut Decoder, name: &str, value: &Bson) {
                 .scalar(name, &time.try_to_rfc3339_string().unwrap_or_else(|_| time.to_string()));
         }
         Bson::Binary(binary) => add_binary(decoder, name, binary),
-        other => _ = decoder.scalar(name, &other.to_string()),
+        other => _ = decoder.literal(name, &other.to_string()),
     }
 }
 
