@@ -2,7 +2,7 @@
 //!
 //! A program can only have copied an id from the one input that has it, so a match needs no field name and no context.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::{Content, Field};
 use rustc_hash::FxHashMap as HashMap;
@@ -150,4 +150,8 @@ pub(crate) fn is_time(word: &str) -> bool {
     let is_date = matches!(word.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..])
         && word.split(['-', 'T']).all(is_number);
     is_unix || is_date || word.strip_suffix('Z').is_some_and(is_number)
+}
+
+pub(crate) fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {
+    texts.into_iter().flat_map(words).map(str::to_lowercase).collect()
 }

@@ -1,19 +1,26 @@
 //! Splits an output into items, so that a batch equals the single outputs that it replaces.
+//!
+//! Splitting loses nothing: each leaf is in the item of its element or, if it is in none, in all items.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::{Content, Field};
 use retrial_plan::matches_pattern;
 
-use crate::ids::{Work, is_unmistakable, words};
+use crate::{
+    ids::{Work, has_digit, is_unmistakable, words},
+    ledger::Write,
+    texts,
+};
 
-/// Content without its layout: the value of each field. The elements of a list are sorted, and joined with [`LIST`].
+/// A tree, as the value of each leaf by its path: `value.items[2].sku`.
 pub(crate) type Fields = BTreeMap<String, String>;
 
 /// The placeholder of a masked value.
 pub(crate) const MASKED: &str = "{*}";
 
-pub(crate) const LIST: &str = " | ";
+/// The beginning of an entry of a mask that hides the order of a list.
+pub(crate) const ORDER_OF: &str = "order of ";
 
 /// The most elements of one output that become items, each with a copy of the envelope.
 const MAX_ELEMENTS: usize = 20_000;
@@ -21,53 +28,318 @@ const MAX_ELEMENTS: usize = 20_000;
 /// An element of a batch together with its envelope, or else a whole output.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Item {
-    /// The inputs whose ids it has, in order, each with the number of occurrences.
-    pub named: Vec<(Work, usize)>,
+    /// The inputs whose ids it has, in order.
+    pub named: Vec<Work>,
     pub fields: Fields,
     /// The fields that it shares with the other elements of its batch.
     pub envelope: BTreeSet<String>,
+    /// The fields that are [incidental](Field::is_incidental).
+    pub incidental: BTreeSet<String>,
     /// True if its output is about no other input.
     pub is_alone: bool,
-    /// The headers of its request, if it is alone. Client libraries choose most of them, so a contract lists none.
-    pub headers: Fields,
     /// True once it is known to match a template of its destination.
     pub is_expected: bool,
 }
 
-/// A field, with the inputs that it names.
-type Named<'f> = (&'f Field, Vec<Work>);
+/// How the outputs of one destination become items.
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Layout {
+    pub mask: Vec<String>,
+    /// True if no output is a batch.
+    pub is_whole: bool,
+    /// The lists that are no batches. If that is not known, it goes for those with an id outside of them.
+    pub lists: Option<BTreeSet<String>>,
+    /// Set if a text about several inputs is a batch. It then has the content of single outputs, where that is known.
+    pub singles: Option<Vec<Fields>>,
+    /// The incidental fields that have one value throughout the serial run, each with whether every output has it. A contract
+    /// does not list them, because they change with the version of a library. An item has one only if it differs.
+    pub constants: BTreeMap<String, (String, bool)>,
+    /// For the paths of the serial run, the kinds of [literal] that they have, and whether as literals or as strings.
+    types: BTreeMap<String, BTreeSet<(char, bool)>>,
+}
 
-/// Returns the items of an output's content, without the fields of `mask`. With `is_whole` there is only one. `find` returns
-/// the inputs whose ids are in a field.
-pub(crate) fn items(
-    content: &Content,
-    find: &dyn Fn(&Field) -> Vec<Work>,
-    is_whole: bool,
-    mask: &[String],
-) -> Vec<Item> {
-    let mut all: Vec<Named<'_>> = content.fields.iter().map(|field| (field, find(field))).collect();
-    // A header of a batch may have the id of any of its records.
-    if all.iter().any(|(field, named)| !field.is_incidental && !named.is_empty()) {
-        all.retain(|(field, _)| !field.is_incidental);
+/// A field, with the inputs that it names.
+#[derive(Clone)]
+struct Leaf<'f> {
+    /// Without the indices of the batches that it is in.
+    path: String,
+    field: &'f Field,
+    named: Vec<Work>,
+}
+
+/// Returns a letter for the type of the JSON value that a text spells, unless that can only be a string.
+fn literal(text: &str) -> Option<char> {
+    match text {
+        "true" | "false" => Some('b'),
+        "null" | "[]" | "{}" => text.chars().next(),
+        _ => text.parse::<f64>().ok().map(|_| '0'),
     }
-    let all: Vec<_> = all.iter().collect();
-    let mut items = if is_whole { vec![item(&all, &[])] } else { split(&all, &[], 0) };
-    let works: BTreeSet<_> =
-        items.iter().flat_map(|item| &item.named).map(|(work, _)| *work).collect();
-    let headers = content
-        .fields
-        .iter()
-        .filter(|field| field.is_incidental && field.name.starts_with(Field::HEADERS));
-    let headers: Fields =
-        headers.map(|field| (field.name.to_string(), field.value.to_string())).collect();
-    for item in &mut items {
-        item.is_alone = works.len() < 2;
-        item.headers = if item.is_alone { headers.clone() } else { Fields::new() };
-        for fields in [&mut item.fields, &mut item.headers] {
-            fields.retain(|name, _| !is_masked(mask, name));
+}
+
+impl Layout {
+    pub fn whole() -> Self {
+        Layout { is_whole: true, ..Layout::default() }
+    }
+
+    /// Takes the constants and the types from the writes of serial runs.
+    pub fn new<'w>(
+        mask: Vec<String>,
+        is_whole: bool,
+        writes: impl Iterator<Item = &'w Write>,
+    ) -> Self {
+        let mut layout = Layout { mask, is_whole, ..Layout::default() };
+        let (mut values, mut count) = (BTreeMap::<_, Vec<_>>::new(), 0);
+        for write in writes.filter(|write| write.has_items()) {
+            count += 1;
+            for field in &write.output.content.fields {
+                if field.is_incidental {
+                    values.entry(&field.name).or_default().push(&field.value);
+                } else if let Some(kind) = literal(&field.value) {
+                    layout
+                        .types
+                        .entry(without_indices(&field.name))
+                        .or_default()
+                        .insert((kind, field.is_literal));
+                }
+            }
+        }
+        for (name, all) in values {
+            // A serial key or the number of a file may be constant by chance.
+            if all.iter().all(|value| *value == all[0])
+                && (name.starts_with(Field::HEADERS) || !has_digit(all[0]))
+            {
+                layout.constants.insert(name.to_string(), (all[0].to_string(), all.len() == count));
+            }
+        }
+        layout
+    }
+
+    /// Returns the items of an output's content. `find` returns the inputs whose ids are in a field.
+    pub fn items(&self, content: &Content, find: &dyn Fn(&Field) -> Vec<Work>) -> Vec<Item> {
+        let is_constant = |field: &Field| {
+            field.is_incidental
+                && self
+                    .constants
+                    .get(&*field.name)
+                    .is_some_and(|(value, _)| **value == *field.value)
+        };
+        let fields = content.fields.iter().filter(|field| !is_constant(field));
+        let mut leaves = Vec::from_iter(fields.map(|field| Leaf {
+            path: field.name.to_string(),
+            field,
+            named: find(field),
+        }));
+        // A header of a batch may have the id of any of its records.
+        if leaves.iter().any(|leaf| !leaf.field.is_incidental && !leaf.named.is_empty()) {
+            leaves
+                .iter_mut()
+                .filter(|leaf| leaf.field.is_incidental)
+                .for_each(|leaf| leaf.named.clear());
+        }
+        let mut items = if self.is_whole {
+            vec![self.item(&leaves, &[])]
+        } else {
+            self.split(leaves, &[], find)
+        };
+        let is_alone = BTreeSet::from_iter(items.iter().flat_map(|item| &item.named)).len() < 2;
+        for (name, (_, is_required)) in &self.constants {
+            if *is_required
+                && content.fields.iter().all(|field| *field.name != **name)
+                && !is_masked(&self.mask, name)
+            {
+                for item in &mut items {
+                    item.fields.insert(name.clone(), "(absent)".into());
+                    item.incidental.insert(name.clone());
+                }
+            }
+        }
+        items.iter_mut().for_each(|item| item.is_alone = is_alone);
+        items
+    }
+
+    /// Splits at the outermost lists that have ids or, if there is no id at all, at all of them.
+    fn split<'f>(
+        &self,
+        leaves: Vec<Leaf<'f>>,
+        envelope: &[Leaf<'f>],
+        find: &dyn Fn(&Field) -> Vec<Work>,
+    ) -> Vec<Item> {
+        let list = |leaf: &Leaf<'_>| {
+            let (list, _) = leaf.path.split_once('[').filter(|_| !leaf.field.is_incidental)?;
+            self.lists.iter().all(|lists| !lists.contains(list)).then(|| list.to_owned())
+        };
+        let with_ids =
+            BTreeSet::from_iter(leaves.iter().filter(|leaf| !leaf.named.is_empty()).map(list));
+        let is_element = |leaf: &Leaf<'_>| {
+            list(leaf).is_some() && (with_ids.is_empty() || with_ids.contains(&list(leaf)))
+        };
+        if !leaves.iter().any(is_element) || (self.lists.is_none() && with_ids.contains(&None)) {
+            return self.split_element(&leaves, envelope, find);
+        }
+        let (inside, mut outside): (Vec<_>, Vec<_>) = leaves.iter().cloned().partition(is_element);
+        outside.extend_from_slice(envelope);
+        let elements = Vec::from_iter(
+            inside
+                .chunk_by(|one, other| one.path.split(']').next() == other.path.split(']').next()),
+        );
+        if elements.len() > MAX_ELEMENTS {
+            return vec![self.item(&leaves, envelope)];
+        }
+        let items = elements.into_iter().flat_map(|element| {
+            let element = Vec::from_iter(element.iter().map(|leaf| {
+                let (list, rest) = leaf.path.split_once('[').expect("it is in a list");
+                Leaf {
+                    path: list.to_owned() + rest.split_once(']').map_or(rest, |(_, rest)| rest),
+                    ..leaf.clone()
+                }
+            }));
+            match element.iter().all(|leaf| leaf.named.is_empty()) {
+                true => vec![self.item(&element, &outside)],
+                false => self.split(element, &outside, find),
+            }
+        });
+        items.collect()
+    }
+
+    /// Splits a map whose keys are ids, or a text that has several.
+    fn split_element(
+        &self,
+        leaves: &[Leaf<'_>],
+        envelope: &[Leaf<'_>],
+        find: &dyn Fn(&Field) -> Vec<Work>,
+    ) -> Vec<Item> {
+        let whole = self.item(leaves, envelope);
+        let (Some(singles), Some(longest)) =
+            (&self.singles, leaves.iter().max_by_key(|leaf| leaf.named.len()))
+        else {
+            return vec![whole];
+        };
+        let find = |text: &str| find(&Content::of([("", text)]).fields[0]);
+        let mut by_key = BTreeMap::<_, Vec<_>>::new();
+        for leaf in leaves.iter().filter(|_| whole.named.len() > 1) {
+            let key = find(&leaf.path)
+                .first()
+                .and_then(|key| whole.named.iter().position(|named| named == key));
+            by_key.entry(key).or_default().push(leaf.clone());
+        }
+        let outside = [&by_key.remove(&None).unwrap_or_default(), envelope].concat();
+        if by_key.len() > 1 {
+            return by_key.values().map(|entry| self.item(entry, &outside)).collect();
+        }
+        let path = &longest.path;
+        let patterns = Vec::from_iter(
+            singles.iter().filter_map(|single| single.get(path)).map(String::as_str),
+        );
+        let text =
+            whole.fields.get(path).filter(|_| (2..=MAX_ELEMENTS).contains(&longest.named.len()));
+        let Some(parts) = text.and_then(|text| texts::split(text, &patterns, &find)) else {
+            return vec![whole];
+        };
+        let items = parts.into_iter().map(|(named, text)| {
+            let mut item = Item { named: Vec::from_iter(named), ..whole.clone() };
+            item.envelope = item.fields.keys().filter(|other| *other != path).cloned().collect();
+            item.fields.insert(path.clone(), text);
+            item
+        });
+        items.collect()
+    }
+
+    fn item(&self, own: &[Leaf<'_>], envelope: &[Leaf<'_>]) -> Item {
+        let mut item = Item::default();
+        for work in own.iter().flat_map(|leaf| &leaf.named) {
+            if !item.named.contains(work) {
+                item.named.push(*work);
+            }
+        }
+        item.envelope.extend(envelope.iter().map(|leaf| leaf.path.clone()));
+        for Leaf { path, field, .. } in own.iter().chain(envelope) {
+            match item.fields.get_mut(path) {
+                // It is another reading of the same bytes.
+                Some(_) if field.is_incidental && !item.incidental.contains(path) => {}
+                Some(earlier) => *earlier = format!("{earlier}\n{}", self.value(field)),
+                None => {
+                    item.fields.insert(path.clone(), self.value(field));
+                    item.incidental.extend(field.is_incidental.then(|| path.clone()));
+                }
+            }
+        }
+        Item { fields: apply_mask(&self.mask, item.fields), ..item }
+    }
+
+    /// Returns the value of a field, with its type if that differs from the serial run.
+    fn value(&self, field: &Field) -> String {
+        let types = literal(&field.value)
+            .and_then(|kind| Some((kind, self.types.get(&without_indices(&field.name))?)));
+        match types.map(|(kind, types)| {
+            [false, true].map(|is_literal| types.contains(&(kind, is_literal)))
+        }) {
+            Some([false, true]) if !field.is_literal => format!("\"{}\"", field.value),
+            Some([true, false]) if field.is_literal => format!("{} (unquoted)", field.value),
+            // What a program writes must not be read as a placeholder.
+            _ if field.value.contains('{') => field
+                .value
+                .replace(MASKED, r"{\*}")
+                .replace("{$", r"{\$")
+                .replace("{...}", r"{\...}"),
+            _ => field.value.to_string(),
         }
     }
-    items
+}
+
+/// Removes the fields of a mask, and sorts the lists whose order it hides.
+pub(crate) fn apply_mask(mask: &[String], mut fields: Fields) -> Fields {
+    if mask.is_empty() {
+        return fields;
+    }
+    fields.retain(|name, _| !is_masked(mask, name));
+    // Inner lists come first, because the order of outer ones depends on them.
+    let lists = BTreeSet::from_iter(mask.iter().filter_map(|entry| entry.strip_prefix(ORDER_OF)));
+    lists.into_iter().rfold(fields, |fields, list| sorted(&fields, list))
+}
+
+fn sorted(fields: &Fields, path: &str) -> Fields {
+    let (mut lists, mut result) = (BTreeMap::<_, BTreeMap<_, BTreeSet<_>>>::new(), Fields::new());
+    for (name, value) in fields {
+        let start = name.match_indices('[').find(|(at, _)| without_indices(&name[..*at]) == path);
+        match start.and_then(|(at, _)| Some((&name[..at], name[at..].split_once(']')?))) {
+            // Generated ids come last, because they would shuffle the elements.
+            Some((list, (index, rest))) => {
+                lists.entry(list).or_default().entry(index).or_default().insert((
+                    is_unmistakable(value),
+                    rest,
+                    value,
+                ));
+            }
+            None => _ = result.insert(name.clone(), value.clone()),
+        }
+    }
+    for (list, elements) in lists {
+        let mut elements = Vec::from_iter(elements.into_values());
+        elements.sort();
+        for (index, element) in elements.into_iter().enumerate() {
+            result.extend(
+                element
+                    .into_iter()
+                    .map(|(_, rest, value)| (format!("{list}[{index}]{rest}"), value.clone())),
+            );
+        }
+    }
+    result
+}
+
+/// Returns the values of each path without its indices, in the order of their elements.
+pub(crate) fn columns(fields: &Fields) -> BTreeMap<String, Vec<&str>> {
+    let (mut leaves, mut columns) = (Vec::from_iter(fields), BTreeMap::<_, Vec<_>>::new());
+    leaves.sort_by_key(|(name, _)| name.len());
+    leaves
+        .into_iter()
+        .for_each(|(name, value)| columns.entry(without_indices(name)).or_default().push(&**value));
+    columns
+}
+
+/// Returns all leaves of some content.
+pub(crate) fn fields(content: &Content) -> Fields {
+    Layout::whole().items(content, &|_| Vec::new()).swap_remove(0).fields
 }
 
 /// Returns the inputs that each field lists, in order: in its elements, in its lines, or as nothing but ids. The keys of maps are
@@ -102,74 +374,15 @@ pub(crate) fn lists(
 
 /// True if a mask has the path of a field, or the end of its path.
 pub(crate) fn is_masked(mask: &[String], name: &str) -> bool {
-    mask.iter().any(|pattern| matches_pattern(&format!("*.{pattern}"), &format!(".{name}")))
-}
-
-/// Splits at the lists of this depth, unless an id outside of them shows that they are a part of one input's output.
-fn split(all: &[&Named<'_>], envelope: &[&Named<'_>], depth: usize) -> Vec<Item> {
-    fn element<'f>(it: &Named<'f>, depth: usize) -> Option<&'f str> {
-        let (end, _) = it.0.name.match_indices(']').nth(depth)?;
-        Some(&it.0.name[..end]).filter(|_| !it.0.is_incidental)
-    }
-    let has_id = |fields: &[&Named<'_>]| fields.iter().any(|(_, named)| !named.is_empty());
-    let (inside, outside): (Vec<&Named<'_>>, Vec<_>) =
-        all.iter().copied().partition(|it| element(it, depth).is_some());
-    let elements: Vec<_> = inside.chunk_by(|a, b| element(a, depth) == element(b, depth)).collect();
-    if has_id(&outside) || !(1..=MAX_ELEMENTS).contains(&elements.len()) {
-        return vec![item(all, envelope)];
-    }
-    if !has_id(&inside) {
-        return elements.iter().map(|it| item(&[it, &outside[..]].concat(), &[])).collect();
-    }
-    let envelope = [envelope, &outside].concat();
-    elements.iter().filter(|it| has_id(it)).flat_map(|it| split(it, &envelope, depth + 1)).collect()
-}
-
-fn item(own: &[&Named<'_>], envelope: &[&Named<'_>]) -> Item {
-    let mut named: Vec<(Work, usize)> = Vec::new();
-    for work in own.iter().flat_map(|(_, works)| works) {
-        match named.iter_mut().rfind(|(known, _)| known == work) {
-            Some((_, times)) => *times += 1,
-            None => named.push((*work, 1)),
-        }
-    }
-    let fields_of = |named: &[&Named<'_>]| fields(named.iter().map(|(field, _)| *field));
-    let (fields, envelope) = (fields_of(&[own, envelope].concat()), fields_of(envelope));
-    Item { named, fields, envelope: envelope.into_keys().collect(), ..Item::default() }
-}
-
-/// Returns the fields that a contract lists. A blank header says nothing.
-pub(crate) fn fields<'f>(all: impl Iterator<Item = &'f Field>) -> Fields {
-    let is_blank =
-        |field: &Field| field.name.starts_with(Field::HEADERS) && field.value.trim().is_empty();
-    let mut all: Vec<_> = all.filter(|field| !field.is_incidental && !is_blank(field)).collect();
-    let elements =
-        |field: &'f Field| field.name.match_indices(']').map(move |(end, _)| &field.name[..end]);
-    // Elements are sorted as a whole, so that their fields stay together. Generated ids come last, because they would
-    // shuffle the others.
-    let mut contents: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    for field in &all {
-        let key = || (is_unmistakable(&field.value), without_indices(&field.name), &field.value);
-        elements(field).for_each(|element| contents.entry(element).or_default().push(key()));
-    }
-    contents.values_mut().for_each(|content| content.sort_unstable());
-    all.sort_by_cached_key(|field| {
-        (Vec::from_iter(elements(field).map(|element| &contents[element])), &field.value)
-    });
-    let mut values: BTreeMap<_, Vec<&str>> = BTreeMap::new();
-    all.iter().for_each(|field| {
-        values.entry(without_indices(&field.name)).or_default().push(&field.value)
-    });
-    // What a program writes must not be read as a mask.
-    values
-        .into_iter()
-        .map(|(name, values)| (name, values.join(LIST).replace(MASKED, r"{\*}")))
-        .collect()
+    mask.iter().any(|pattern| {
+        let path = if pattern.contains('[') { name.to_owned() } else { without_indices(name) };
+        matches_pattern(&format!("*.{pattern}"), &format!(".{path}"))
+    })
 }
 
 /// Returns `value.items.sku` for `value.items[2].sku`.
 pub(crate) fn without_indices(name: &str) -> String {
-    name.split(['[', ']']).step_by(2).collect()
+    if name.contains('[') { name.split(['[', ']']).step_by(2).collect() } else { name.to_owned() }
 }
 
 /// Returns the fields of a record's value or of a request's body; without one, all fields.

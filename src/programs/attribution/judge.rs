@@ -14,23 +14,21 @@
 //!
 //! That is sound because an id is a value of one record alone, so only work on that record can have written it. Each output
 //! counts for at most one owed output of a record, so a loss leaves one with nothing, a repetition gives one two, and an
-//! altered or swapped value is a loss. Where the rule finds nothing, `propose` may suggest an addition to the contract. The
-//! judge applies that like any other entry, so that the trial can go on, but records the [`Assumption`]. `questions` asks
-//! about each, which makes the verdict unknown. So no guess turns a violation into a pass.
-
-use std::collections::BTreeSet;
+//! altered or swapped value is a loss. The judge only reports what does not count. Whether that may be intended is for
+//! `fold::patches` to ask, which is private to the fold.
 
 use retrial_history::{Change, Field, Medium, Output, Standing};
 use retrial_plan::{Alternative, Plan, ProducerPlan, longest_match};
 
 use crate::{
+    alternatives::has_content,
     declared::{Declared, Problem, is_empty_batch, is_removal, only_column},
-    ids::{self, Slots, Work},
-    items::{Fields, Item, is_masked, items, lists, payload, without_indices},
-    ledger::{Assumption, Given, Ledger, Origin, Write, last_name},
-    repeats::{Growth, growth, repeated},
+    ids::{Slots, Work},
+    items::{Fields, Item, Layout, MASKED, apply_mask, lists, without_indices},
+    ledger::{Ledger, Origin, Write},
+    repeats::{is_multiple, repeated},
     serial::Class,
-    template::{self, Known, contrast, differences},
+    template::{self, Known, differences},
     terms::{Destination, Owed, Terms},
 };
 
@@ -39,12 +37,8 @@ use crate::{
 pub(crate) struct Reading {
     /// The effects that it is, each with its input.
     pub effects: Vec<(Work, usize)>,
-    /// The proposals on which some of those depend.
-    pub assumptions: Vec<Assumption>,
-    /// Its items that count for no input, with their fields as they are compared.
+    /// Its items that count for no input.
     pub unmatched: Vec<Item>,
-    /// The inputs for which it is not what they owe, each with the difference.
-    pub differing: Vec<(Work, String)>,
     /// The inputs for which it is an alternative.
     pub diverted: Vec<Work>,
     /// Why it cannot be judged.
@@ -64,28 +58,11 @@ pub(crate) enum Eligible {
     Alternatives,
 }
 
-/// Suggests additions to a contract, each with the line that adds it. The judge checks them, and records that it has used one.
-pub(crate) trait Proposer {
-    /// True if a retry may have changed these fields.
-    fn may_vary(&self, fields: &[String]) -> bool;
-    /// Returns the line that masks them.
-    fn mask_line(&self, destination: &Destination, fields: &[String]) -> String;
-    /// Returns the alternatives that an item may be for an input, the narrowest first.
-    fn alternatives(
-        &self,
-        judge: &Judge<'_>,
-        output: &Output,
-        item: &Item,
-        work: Work,
-    ) -> Vec<(Alternative, String)>;
-}
-
 /// Applies the terms of a group or a caller to its ledger.
 pub(crate) struct Judge<'j> {
     pub plan: &'j Plan,
     pub terms: &'j Terms,
     pub ledger: &'j Ledger,
-    pub proposer: &'j dyn Proposer,
 }
 
 impl Judge<'_> {
@@ -127,9 +104,8 @@ impl Judge<'_> {
             Some(work) if is_id(field) && !has_other => vec![work],
             _ => ids.find_in(field),
         };
-        let items = items(&scope, &find, false, &[]);
-        let mut works =
-            Vec::from_iter(items.iter().flat_map(|item| &item.named).map(|(work, _)| *work));
+        let items = Layout::default().items(&scope, &find);
+        let mut works = Vec::from_iter(items.iter().flat_map(|item| &item.named).copied());
         if works.len() > 1 {
             let lists = lists(&scope, &find)
                 .into_values()
@@ -173,40 +149,36 @@ impl Judge<'_> {
             ));
         }
         let destination = self.terms.destinations.get(&output.destination);
-        let may_divert = may_divert && output.medium != Medium::Printed;
         if destination.is_none() && !may_divert {
             return tracing::debug!("not compared: the destination is not judged");
         }
-        let is_whole = destination.is_some_and(|destination| destination.entries.is_some());
-        let mask = destination.map_or(&[][..], |destination| &destination.mask);
-        for mut item in write.items(&self.ledger.ids, is_whole, mask) {
+        let permitted = self.permitted(output).filter(|_| may_divert);
+        for item in self.items(write) {
             let before = reading.effects.len();
-            let owners = destination.map(|destination| self.owners(destination, &item));
-            let differing = reading.differing.len();
-            for (work, ids) in owners.unwrap_or_default() {
-                let destination = destination.expect("it has owners");
-                self.count(destination, write, &item, (work, ids), reading);
+            destination.inspect(|destination| self.count(destination, write, &item, reading));
+            if let Some(alternative) = permitted.filter(|_| reading.effects.len() == before) {
+                for work in self.mentioned(output, &item) {
+                    self.divert(alternative, output, &item, work, reading);
+                }
             }
-            if reading.effects.len() > before {
-                continue;
-            }
-            if let Some((work, effect)) = destination.and_then(|destination| {
-                repeated(&self.ledger.inputs, |work| self.class(work), destination, &item)
-            }) {
-                reading.differing.truncate(differing);
-                reading.effects.extend([(work, effect); 2]);
-                continue;
-            }
-            let compared = destination.and_then(|destination| destination.compared(&item.fields));
-            if may_divert && (compared.is_none() || !(is_whole || item.named.is_empty())) {
-                self.divert(output, &item, reading);
-            }
-            if destination.is_some() && (is_whole || reading.effects.len() == before) {
+            if reading.effects.len() == before
+                || destination.is_some_and(|own| own.entries.is_some())
+            {
                 tracing::debug!(ids = ?item.named, "not attributed: no record owes this content by itself");
-                item.is_expected = compared.is_some();
-                item.fields = compared.unwrap_or(item.fields);
                 reading.unmatched.push(item);
             }
+        }
+    }
+
+    /// At a destination that the contract does not describe, only an output about several inputs is a batch.
+    pub fn items(&self, write: &Write) -> Vec<Item> {
+        let ids = &self.ledger.ids;
+        match self.terms.destinations.get(&write.output.destination) {
+            Some(destination) => write.items(ids, &destination.layout),
+            None if self.ledger.named_in(&write.output.content).len() < 2 => {
+                write.items(ids, &Layout::whole())
+            }
+            None => write.items(ids, &Layout::default()),
         }
     }
 
@@ -220,214 +192,205 @@ impl Judge<'_> {
         self.ledger.works.get(&Origin::Numbered(source.clone(), *number)).copied()
     }
 
-    /// Returns the inputs that an item belongs to, each with the number of its ids.
-    fn owners(&self, destination: &Destination, item: &Item) -> Vec<(Work, usize)> {
-        if destination.entries.is_some() {
-            return Vec::new();
-        } else if !item.named.is_empty() {
+    /// Returns the inputs that an item belongs to.
+    fn owners(&self, destination: &Destination, item: &Item) -> Vec<Work> {
+        if !item.named.is_empty() {
             return item.named.clone();
         }
-        let owner = destination
-            .compared(&item.fields)
-            .and_then(|fields| self.work(destination.owner(&fields)?));
-        owner.map(|work| (work, 0)).into_iter().collect()
+        Vec::from_iter(
+            destination
+                .compared(&item.fields)
+                .and_then(|fields| self.work(destination.owner(&fields)?)),
+        )
     }
 
-    /// True if an item is this output of an input, apart from the fields of `ignored`.
+    /// Returns the outputs that an input owes at a destination, each with its effect.
+    pub fn owed<'d>(
+        &self,
+        destination: &'d Destination,
+        work: Work,
+    ) -> impl Iterator<Item = (usize, &'d Owed)> + use<'d> {
+        (destination.first_effect..)
+            .zip(destination.owed.get(&self.class(work)).into_iter().flatten())
+    }
+
+    /// True if an item is this output of an input, apart from a further mask.
     fn is_equal(
         &self,
         destination: &Destination,
         owed: &Owed,
         item: &Item,
-        (work, ids): (Work, usize),
-        ignored: &[String],
+        work: Work,
+        mask: &[String],
     ) -> bool {
-        let cause = &destination.templates[owed.template];
         let slots = self.ledger.inputs[work].slots_for(item);
-        // A list may have a record twice. An id in a new field, such as `refund_of`, is no repetition.
-        let is_listed_again = ids >= 2 * owed.ids
-            && item.fields.keys().all(|name| longest_match(&cause.content, name).is_some());
-        if ids == 0 {
-            return destination.compared(&item.fields) == owed.fields;
-        } else if cause.batched || item.named.len() > 1 || is_listed_again {
-            return template::contains(&item.fields, &expected(destination, owed, slots));
+        if item.named.is_empty() || !owed.is_named {
+            item.named.is_empty()
+                && !owed.is_named
+                && destination.compared(&item.fields) == owed.fields
+        } else if mask.is_empty() {
+            let (content, known) = (
+                &destination.templates[owed.template].content,
+                Known { input: Some(slots), previous: None },
+            );
+            template::read(content, &item.fields, known)
+                .is_some_and(|actual| owed.fields.iter().all(|expected| actual == *expected))
+        } else {
+            let [actual, expected] = [item.fields.clone(), expected(destination, owed, slots)]
+                .map(|fields| apply_mask(mask, fields));
+            differences(&actual, &expected).is_empty()
         }
-        let (mut content, mut fields, mut expected) =
-            (cause.content.clone(), item.fields.clone(), owed.fields.clone());
-        content.retain(|name, _| !is_masked(ignored, name));
-        expected
-            .iter_mut()
-            .chain([&mut fields])
-            .for_each(|fields| fields.retain(|name, _| !is_masked(ignored, name)));
-        let known = Known { input: Some(slots), previous: None };
-        let has_header = |(name, value): (&String, &String)| {
-            item.headers.get(name) == Some(value) || is_masked(ignored, name)
-        };
-        template::read(&content, &fields, known)
-            .is_some_and(|read| expected.is_none_or(|expected| read == expected))
-            && (item.headers.is_empty() && !item.is_alone
-                || headers(owed, slots).iter().all(has_header))
     }
 
-    /// Counts an item for an output that one input owes, if it is one.
-    fn count(
+    /// Returns how often the entry of a write had an effect before it.
+    pub fn held(&self, write: &Write, work: Work, effect: usize) -> usize {
+        let held =
+            write.previous.iter().flat_map(|previous| &self.ledger.writes[*previous].credits);
+        held.filter(|credit| (credit.work, credit.effect) == (work, effect)).count()
+    }
+
+    /// Counts an item as an output that one input owes, if it is one apart from a further mask. Returns the effect.
+    pub fn count_for(
         &self,
-        destination: &Destination,
         write: &Write,
         item: &Item,
-        (work, ids): (Work, usize),
+        work: Work,
+        mask: &[String],
         reading: &mut Reading,
-    ) {
-        let held = write.previous.map_or(&[][..], |previous| &self.ledger.writes[previous].credits);
-        let in_entry = |effect| {
-            held.iter().filter(|credit| (credit.work, credit.effect) == (work, effect)).count()
-        };
-        let all = (destination.first_effect..)
-            .zip(destination.owed.get(&self.class(work)).into_iter().flatten());
-        let mut all: Vec<_> = all.filter(|(_, owed)| (owed.ids == 0) == (ids == 0)).collect();
+    ) -> Option<usize> {
+        let destination = self.terms.destinations.get(&write.output.destination)?;
+        let equal = self
+            .owed(destination, work)
+            .filter(|(_, owed)| self.is_equal(destination, owed, item, work, mask));
         // Equal outputs count in turn. What the entry held before this write is replaced by it.
-        all.sort_by_cached_key(|(effect, _)| {
+        let effect = equal.map(|(effect, _)| effect).min_by_key(|effect| {
             let new = reading.effects.iter().filter(|new| **new == (work, *effect)).count();
-            self.ledger.inputs[work].count(*effect) + new - in_entry(*effect)
-        });
-        let find = |ignored: &[String]| {
-            all.iter()
-                .find(|(_, owed)| self.is_equal(destination, owed, item, (work, ids), ignored))
-        };
-        if let Some((effect, owed)) = find(&[]) {
-            return reading.effects.extend(vec![(work, *effect); (ids / owed.ids.max(1)).max(1)]);
-        }
-        let actual: Fields = item.fields.clone().into_iter().chain(item.headers.clone()).collect();
-        let slots = self.ledger.inputs[work].slots_for(item);
-        let others = all.iter().map(|(effect, owed)| {
-            let mut expected = expected(destination, owed, slots);
-            expected.extend(item.headers.clone().into_iter().chain(headers(owed, slots)));
-            (*effect, expected)
-        });
-        let Some((effect, expected)) =
-            others.min_by_key(|(_, expected)| differences(&actual, expected).len())
-        else {
+            self.ledger.inputs[work].count(*effect) + new - self.held(write, work, *effect)
+        })?;
+        reading.effects.push((work, effect));
+        Some(effect)
+    }
+
+    /// Counts an item for each input that owes it or, twice, for the one whose work it has again.
+    fn count(&self, destination: &Destination, write: &Write, item: &Item, reading: &mut Reading) {
+        let (before, inputs) = (reading.effects.len(), &self.ledger.inputs);
+        if destination.entries.is_some() {
             return;
-        };
-        let differing = Vec::from_iter(differences(&actual, &expected).into_iter().cloned());
-        let how = contrast(&actual, &expected);
-        let assume = |effect| {
-            let answer = self.proposer.mask_line(destination, &differing);
-            Assumption { work, effect, how: how.clone(), answer }
-        };
-        if in_entry(effect) > 0
-            && let Some(growth) = growth(self.ledger, write, work, [&actual, &expected])
-        {
-            reading.effects.extend([(work, effect); 2]);
-            reading.assumptions.extend((growth == Growth::Unexplained).then(|| assume(effect)));
-        } else if self.proposer.may_vary(&differing)
-            && let Some((effect, _)) = find(&differing)
-        {
-            reading.effects.push((work, *effect));
-            reading.assumptions.push(assume(*effect));
-        } else if write.output.medium != Medium::Printed && destination.asked.is_none() {
-            reading.differing.push((work, how));
         }
+        for work in self.owners(destination, item) {
+            if self.count_for(write, item, work, &[], reading).is_none()
+                && let Some((effect, expected)) = self.nearest(destination, item, work)
+                && self.held(write, work, effect) > 0
+                && is_multiple(&item.fields, &expected, inputs[work].receipts.len())
+            {
+                reading.effects.extend([(work, effect); 2]);
+            }
+        }
+        if reading.effects.len() == before
+            && let Some(effect) = repeated(inputs, |work| self.class(work), destination, item)
+        {
+            reading.effects.extend([effect; 2]);
+        }
+    }
+
+    /// Returns the output of an input from which an item with its id differs least, as its effect and its expected fields.
+    pub fn nearest(
+        &self,
+        destination: &Destination,
+        item: &Item,
+        work: Work,
+    ) -> Option<(usize, Fields)> {
+        let input = &self.ledger.inputs[work];
+        let named = self
+            .owed(destination, work)
+            .filter(|(_, owed)| owed.is_named && !item.named.is_empty());
+        let all = named
+            .map(|(effect, owed)| (effect, expected(destination, owed, input.slots_for(item))));
+        all.min_by_key(|(effect, expected)| {
+            (differences(&item.fields, expected).len(), input.count(*effect))
+        })
     }
 
     /// Returns the inputs whose ids an item has, or else the one that its output copies.
     pub fn mentioned(&self, output: &Output, item: &Item) -> Vec<Work> {
-        let mut works: Vec<_> = item.named.iter().map(|(work, _)| *work).collect();
-        works.extend(works.is_empty().then(|| self.ledger.copied_in(&output.content)).flatten());
-        works
+        if item.named.is_empty() {
+            Vec::from_iter(self.ledger.copied_in(&output.content))
+        } else {
+            item.named.clone()
+        }
+    }
+
+    fn permitted(&self, output: &Output) -> Option<&Alternative> {
+        let (_, alternative) =
+            longest_match(&self.terms.setup.contract.permit, &output.destination)?;
+        (!alternative.mirror).then_some(alternative)
     }
 
     /// True if an item has the content of an alternative in the contract, whether or not it counts as one.
     pub fn is_permitted(&self, output: &Output, item: &Item, work: Work) -> bool {
-        longest_match(&self.terms.setup.contract.permit, &output.destination)
-            .is_some_and(|(_, alternative)| self.replaced(alternative, item, work).is_some())
+        self.permitted(output)
+            .is_some_and(|alternative| self.replaced(alternative, output, item, work).is_some())
     }
 
-    /// Counts an item as an alternative for each input that it belongs to, if the contract permits that or one is proposed.
-    fn divert(&self, output: &Output, item: &Item, reading: &mut Reading) {
-        if matches!(output.change, Change::Delete(_)) {
-            return;
+    /// Counts an item as this alternative for an input, if it is that. Returns the effect.
+    pub fn divert(
+        &self,
+        alternative: &Alternative,
+        output: &Output,
+        item: &Item,
+        work: Work,
+        reading: &mut Reading,
+    ) -> Option<usize> {
+        let is_usual =
+            self.terms.destinations.get(&output.destination).is_some_and(|destination| {
+                (destination.entries.is_some() || item.named.is_empty())
+                    && destination.compared(&item.fields).is_some()
+            });
+        // A second one, such as an alert beside a dead letter, is no repetition.
+        let is_second = alternative.instead_of.is_none()
+            && self.ledger.inputs[work]
+                .diverted_to
+                .iter()
+                .any(|first| *first != output.destination);
+        if is_usual
+            || is_second
+            || matches!(output.change, Change::Delete(_))
+            || reading.diverted.contains(&work)
+        {
+            return None;
         }
-        let mut works = self.mentioned(output, item);
-        works.retain(|work| !reading.diverted.contains(work));
-        let permitted = longest_match(&self.terms.setup.contract.permit, &output.destination);
-        for work in works {
-            // A second one, such as an alert beside a dead letter, is no repetition.
-            let first = self.ledger.inputs[work].diverted_to.as_ref();
-            let is_first = first.is_none_or(|first| *first == output.destination);
-            let replaced = |alternative: &Alternative| {
-                let may_count = is_first || alternative.instead_of.is_some();
-                self.replaced(alternative, item, work).filter(|_| may_count)
-            };
-            let effect = match permitted {
-                Some((_, alternative)) => replaced(alternative),
-                None => self.proposer.alternatives(self, output, item, work).into_iter().find_map(
-                    |(proposed, answer)| {
-                        let effect = replaced(&proposed)?;
-                        reading.assumptions.push(Assumption {
-                            work,
-                            effect,
-                            how: output.to_string(),
-                            answer,
-                        });
-                        Some(effect)
-                    },
-                ),
-            };
-            if let Some(effect) = effect {
-                reading.effects.push((work, effect));
-                reading.diverted.push(work);
-            }
-        }
+        let effect = self.replaced(alternative, output, item, work)?;
+        reading.effects.push((work, effect));
+        reading.diverted.push(work);
+        Some(effect)
     }
 
     /// Returns the effect that an item is for an input under this alternative; `None` unless it has the required content.
-    fn replaced(&self, alternative: &Alternative, item: &Item, work: Work) -> Option<usize> {
-        let input = &self.ledger.inputs[work];
-        let known = Known { input: Some(input.slots_for(item)), previous: None };
-        let present =
-            lower_words(item.fields.values().chain(item.headers.values()).map(String::as_str));
-        let has = |needed: BTreeSet<String>| match alternative.content.is_empty() {
-            true => needed.is_subset(&present) && has_values(item, input, &needed),
-            false => alternative.content.iter().all(|(name, pattern)| {
-                item.fields
-                    .get(name)
-                    .and_then(|value| template::read_value(pattern, name, value, known))
-                    .is_some()
-            }),
-        };
-        let Some(name) = &alternative.instead_of else {
-            let values = |slots: &Slots| {
-                let own = slots
-                    .iter()
-                    .filter(|(slot, word)| slot.starts_with(Field::VALUE) && *word != "null");
-                lower_words(own.map(|(_, word)| &**word))
-            };
-            let repeated = input.repetitions.iter().map(values).filter(|words| !words.is_empty());
-            let has_payload = repeated.chain([self.payload_words(work)]).any(has);
-            return has_payload.then(|| self.terms.alternative());
-        };
-        let destination = self.terms.destinations.get(&**name)?;
-        let all = (destination.first_effect..).zip(destination.owed.get(&self.class(work))?);
-        let replaced = all.filter(|(_, owed)| has(self.copied_words(destination, owed, work)));
-        replaced.map(|(effect, _)| effect).min_by_key(|effect| input.count(*effect))
-    }
-
-    /// Returns the words of an input's value. A program may leave out a field that is null.
-    pub fn payload_words(&self, work: Work) -> BTreeSet<String> {
-        let fields = payload(&self.ledger.inputs[work].content);
-        lower_words(fields.map(|Field { value, .. }| &**value).filter(|value| *value != "null"))
-    }
-
-    /// Returns those of them that an owed output contains.
-    pub fn copied_words(
+    fn replaced(
         &self,
-        destination: &Destination,
-        owed: &Owed,
+        alternative: &Alternative,
+        output: &Output,
+        item: &Item,
         work: Work,
-    ) -> BTreeSet<String> {
-        let expected = expected(destination, owed, self.ledger.inputs[work].slots());
-        &lower_words(expected.values().map(String::as_str)) & &self.payload_words(work)
+    ) -> Option<usize> {
+        let input = &self.ledger.inputs[work];
+        let destination = self
+            .terms
+            .destinations
+            .get(alternative.instead_of.as_deref().unwrap_or(&output.destination));
+        let owed = destination.into_iter().flat_map(|destination| {
+            self.owed(destination, work)
+                .map(|(effect, owed)| (effect, expected(destination, owed, input.slots_for(item))))
+        });
+        let mut replaced = owed
+            .filter(|(_, usual)| has_content(alternative, item, input, usual))
+            .map(|(effect, _)| effect);
+        match alternative.instead_of {
+            Some(_) => replaced.min_by_key(|effect| input.count(*effect)),
+            None => (replaced.next().is_some()
+                || has_content(alternative, item, input, &Fields::new()))
+            .then(|| self.terms.alternative()),
+        }
     }
 
     /// True if it matters that an output cannot be read: its destination is compared, or the contract says nothing about it.
@@ -456,22 +419,13 @@ impl Judge<'_> {
     }
 
     fn rejected_at(&self, destination: &Destination, output: &Output) -> Vec<(Work, Vec<usize>)> {
-        let items = items(
-            &output.content,
-            &|field| self.ledger.ids.find_in(field),
-            false,
-            &destination.mask,
-        );
+        let items =
+            destination.layout.items(&output.content, &|field| self.ledger.ids.find_in(field));
         let all = items.iter().flat_map(|item| {
-            let owners = match destination.entries {
-                Some(_) => item.named.clone(),
-                None => self.owners(destination, item),
-            };
-            owners.into_iter().map(move |(work, ids)| {
-                let owed = (destination.first_effect..)
-                    .zip(destination.owed.get(&self.class(work)).into_iter().flatten());
-                let equal = owed
-                    .filter(|(_, owed)| self.is_equal(destination, owed, item, (work, ids), &[]));
+            self.owners(destination, item).into_iter().map(move |work| {
+                let equal = self
+                    .owed(destination, work)
+                    .filter(|(_, owed)| self.is_equal(destination, owed, item, work, &[]));
                 (work, equal.map(|(effect, _)| effect).collect())
             })
         });
@@ -479,47 +433,11 @@ impl Judge<'_> {
     }
 }
 
-/// True if an item has the values of an input that consist of the `needed` words. It may rename them or wrap them in a text. But
-/// a number keeps its sign and its fraction, and a field that is named like one of them counts only for that one.
-fn has_values(item: &Item, input: &Given, needed: &BTreeSet<String>) -> bool {
-    let is_numeric = |character: char| character.is_ascii_digit() || ".-".contains(character);
-    let number = |text: &str| text.trim_end_matches('.').parse::<f64>().ok();
-    let values = payload(&input.content)
-        .map(|field| (last_name(&field.name), &*field.value, lower_words([&*field.value])))
-        .filter(|(.., words)| !words.is_empty() && words.is_subset(needed));
-    let values = Vec::from_iter(values);
-    values.iter().all(|(name, value, words)| {
-        let places = item.fields.iter().chain(&item.headers).filter(|(place, text)| {
-            let place = last_name(place);
-            place == *name
-                || values.iter().all(|(other, ..)| *other != place)
-                || needed.is_subset(&lower_words([text.as_str()]))
-        });
-        let texts = places.map(|(_, text)| text.as_str());
-        match number(value).filter(|_| value.chars().all(is_numeric)) {
-            Some(own) => texts
-                .flat_map(|text| text.split(|character| !is_numeric(character)))
-                .any(|part| number(part) == Some(own)),
-            None => words.is_subset(&lower_words(texts)),
-        }
-    })
-}
-
 /// Returns the fields that an owed output must have for a record with these words.
 pub(crate) fn expected(destination: &Destination, owed: &Owed, slots: &Slots) -> Fields {
     let content = &destination.templates[owed.template].content;
-    owed.fields.clone().unwrap_or_else(|| template::instantiate(content, slots))
-}
-
-/// Returns the headers that its request must have.
-fn headers(owed: &Owed, slots: &Slots) -> Fields {
-    let mut headers = owed.headers.clone();
-    for value in headers.values_mut().filter(|_| owed.fields.is_none()) {
-        *value = template::fill(value, slots);
-    }
-    headers
-}
-
-pub(crate) fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {
-    texts.into_iter().flat_map(ids::words).map(str::to_lowercase).collect()
+    let Some(fields) = &owed.fields else { return template::instantiate(content, slots) };
+    let wildcards =
+        content.iter().filter(|(name, pattern)| name.contains('*') && *pattern == MASKED);
+    fields.iter().chain(wildcards).map(|(name, value)| (name.clone(), value.clone())).collect()
 }

@@ -11,13 +11,13 @@ use indexmap::IndexMap;
 use retrial_history::{
     Change, Content, Delivery, EventId, Field, Medium, NodeName, Output, RecordId,
 };
-use retrial_plan::{ContractPlan, Irregularity};
+use retrial_plan::{Alternative, ContractPlan, Irregularity, longest_match};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
     ids::{Ids, Slots, Work, slots},
-    items::{Item, items, payload, without_indices},
+    items::{Item, Layout, payload, without_indices},
     recording::{FinalLogs, Observation},
 };
 
@@ -48,8 +48,8 @@ pub(crate) struct Given {
     pub event: EventId,
     pub content: Content,
     slots: OnceCell<Slots>,
-    /// The words of the records with which an upstream service has repeated it.
-    pub repetitions: Vec<Slots>,
+    /// The records with which an upstream service has repeated it, with their words.
+    pub repetitions: Vec<(Content, Slots)>,
     /// True if it is a request that has been accepted.
     pub is_accepted: bool,
     /// The destination that has rejected it for good, with the effects that it has rejected.
@@ -83,10 +83,12 @@ impl Given {
     /// Returns the words of the one of its records that has most in common with an item, since any may have caused that.
     pub fn slots_for(&self, item: &Item) -> &Slots {
         let shared = |slots: &Slots| {
-            let values = || item.fields.values().chain(item.headers.values());
-            slots.values().filter(|word| values().any(|value| value.contains(*word))).count()
+            slots
+                .values()
+                .filter(|word| item.fields.values().any(|value| value.contains(*word)))
+                .count()
         };
-        self.repetitions.iter().fold(self.slots(), |best, other| {
+        self.repetitions.iter().fold(self.slots(), |best, (_, other)| {
             if shared(other) > shared(best) { other } else { best }
         })
     }
@@ -192,19 +194,30 @@ impl Write {
             && self.output.medium != Medium::Expiring
     }
 
+    pub fn has_items(&self) -> bool {
+        matches!(self.output.change, Change::Append | Change::Set(_)) || self.is_bare_removal()
+    }
+
     /// Returns what exists because of it.
-    pub fn items(&self, ids: &Ids, is_whole: bool, mask: &[String]) -> Vec<Item> {
-        let items =
-            |is_whole| items(&self.output.content, &|field| ids.find_in(field), is_whole, mask);
-        match self.output.change {
-            Change::Append | Change::Set(_) => items(is_whole),
-            _ if self.is_bare_removal() => {
-                let mut items = items(true);
-                items[0].fields.insert(DELETED.to_owned(), true.to_string());
-                items
-            }
-            _ => Vec::new(),
+    pub fn items(&self, ids: &Ids, layout: &Layout) -> Vec<Item> {
+        let items = self
+            .has_items()
+            .then(|| layout.items(&self.output.content, &|field| ids.find_in(field)));
+        let mut items = items.unwrap_or_default();
+        for item in items.iter_mut().filter(|_| self.is_bare_removal()) {
+            item.fields.insert(DELETED.to_owned(), true.to_string());
         }
+        items
+    }
+}
+
+/// Returns the output under the name of the destination that it mirrors, if the contract says that it does.
+pub(crate) fn unmirrored(output: &Arc<Output>, contract: &ContractPlan) -> Arc<Output> {
+    match longest_match(&contract.permit, &output.destination) {
+        Some((_, Alternative { mirror: true, instead_of: Some(name), .. })) => {
+            Arc::new(Output { destination: name.as_str().into(), ..Output::clone(output) })
+        }
+        _ => Arc::clone(output),
     }
 }
 
@@ -271,7 +284,7 @@ impl Ledger {
         // A malformed value is not made from the sample, and is the same in each such record.
         let is_malformed = self.is_malformed(work);
         let word = |slot: &String| {
-            let word = input.repetitions.last().unwrap_or(input.slots()).get(slot);
+            let word = input.repetitions.last().map_or(input.slots(), |(_, slots)| slots).get(slot);
             word.filter(|_| !(is_malformed && slot.starts_with(Field::VALUE)))
         };
         let [long, short] = [&contract.ids, &contract.short_ids]
@@ -406,7 +419,7 @@ impl Ledger {
 
     /// Returns the inputs whose ids are in the content.
     pub fn named_in(&self, content: &Content) -> BTreeSet<Work> {
-        content.fields.iter().flat_map(|it| self.ids.find(&it.value)).collect()
+        content.fields.iter().flat_map(|field| self.ids.find_in(field)).collect()
     }
 
     /// True if an input has the id of another, which then owes the outputs with that id.

@@ -29,6 +29,7 @@
 //! | `questions` | finds the proposals on which a verdict depends |
 //! | `fold` | applies those to each event, and returns the events that follow |
 
+mod alternatives;
 mod declared;
 mod fold;
 mod ids;
@@ -46,9 +47,11 @@ mod template;
 mod terms;
 #[cfg(test)]
 mod tests;
+mod texts;
 mod totals;
 mod turns;
 mod unexpected;
+mod variables;
 
 pub use fold::{Attribution, Derived};
 pub use propose::{Inconclusive, PlantedIds, Proposal, hint, looks_like_work, propose};

@@ -121,7 +121,11 @@ impl<'q> Questions<'q> {
     fn of_assumptions(&self) -> impl Iterator<Item = Asked> {
         let Judge { terms, ledger, .. } = self.judge;
         self.assumed.iter().filter_map(|(write, Assumption { work, effect, how, answer })| {
-            if ledger.is_waived(*work) || terms.is_asked(*effect) {
+            // A rejected record may be put aside like a malformed one. A call may do anything with it.
+            let is_put_aside = ledger.inputs[*work].rejection.is_none()
+                || (write.output.record.is_some()
+                    && !terms.destinations.contains_key(&write.output.destination));
+            if (ledger.is_waived(*work) && is_put_aside) || terms.is_asked(*effect) {
                 return None;
             }
             let is_whole = *effect == terms.alternative();

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{
     ids::Work,
     items::{Fields, Item},
-    ledger::{Given, Ledger, Write},
+    ledger::Given,
     serial::Class,
     template::{SERIAL, differences, has_placeholder, increment, number},
     terms::{Destination, Owed},
@@ -29,7 +29,7 @@ pub(crate) fn repeated(
             return None;
         }
         [] => 0..inputs.len(),
-        [(work, _)] => work..work + 1,
+        [work] => work..work + 1,
         _ => return None,
     };
     let owed = |work: Work| destination.owed.get(&class(work)).map_or(&[][..], Vec::as_slice);
@@ -66,30 +66,17 @@ pub(crate) enum Growth {
     Unexplained,
 }
 
-/// Compares a write with the right value that its entry had, if one record alone writes that. `None` means a wrong value.
-///
-/// The serial run does not show whether such a number is a counter. So only a redelivery explains a multiple of it.
-pub(crate) fn growth(
-    ledger: &Ledger,
-    write: &Write,
-    work: Work,
-    [actual, expected]: [&Fields; 2],
-) -> Option<Growth> {
-    let input = &ledger.inputs[work];
-    let rewrites = std::iter::successors(write.previous, |at| ledger.writes[*at].previous).count();
-    let all = differences(actual, expected).into_iter().map(|name| {
-        let (new, old) = number(actual, name).zip(number(expected, name))?;
-        let is_multiple =
-            |most: usize| (2..=most).any(|times| increment(old * times as f64, new) == 0);
-        if new.abs() <= old.abs() || new * old < 0.0 {
-            None
-        } else if is_multiple(input.receipts.len()) {
-            Some(Growth::Repeated)
-        } else {
-            (is_multiple(rewrites + 1) || !input.has_number(old)).then_some(Growth::Unexplained)
-        }
-    });
-    all.collect::<Option<Vec<_>>>()?.into_iter().max()
+/// True if the fields differ only in numbers that are at most this many times as expected.
+pub(crate) fn is_multiple(actual: &Fields, expected: &Fields, most: usize) -> bool {
+    let names = differences(actual, expected);
+    !names.is_empty()
+        && names.into_iter().all(|name| {
+            let numbers =
+                number(actual, name).zip(number(expected, name)).filter(|(new, old)| new != old);
+            numbers.is_some_and(|(new, old)| {
+                (2..=most).any(|times| increment(old * times as f64, new) == 0)
+            })
+        })
 }
 
 /// True if adding at most `times` shares, which may recur, to one of the `starts` gives the goal. False if the sums are too many

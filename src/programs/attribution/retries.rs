@@ -10,7 +10,7 @@ use retrial_plan::ContractPlan;
 
 use crate::{
     ids::{Work, is_time, is_unmistakable, words},
-    items::{is_masked, without_indices},
+    items::is_masked,
     ledger::{Ledger, Write},
 };
 
@@ -56,7 +56,7 @@ pub(crate) fn retries<'l>(
         let named =
             fields.clone().flat_map(|field| words(&field.value)).filter(|word| ids.contains(word));
         let fields = fields
-            .filter(|field| !is_masked(mask, &without_indices(&field.name)))
+            .filter(|field| !is_masked(mask, &field.name))
             .map(|field| (&field.name, compared(&field.value)));
         let content = (BTreeSet::from_iter(named), BTreeSet::from_iter(fields));
         let equal = committed.entry((write.during, &output.destination, content)).or_default();

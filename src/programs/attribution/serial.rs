@@ -11,8 +11,8 @@ use retrial_plan::{ContractPlan, Plan};
 
 use crate::{
     ids::{Ids, Work, has_digit, is_time, is_unmistakable, words},
-    items::{Fields, Item},
-    ledger::{DELETED, Given, Ledger, Origin, Write, entry_key},
+    items::{Fields, Item, Layout},
+    ledger::{DELETED, Given, Ledger, Origin, Write, entry_key, unmirrored},
     recording::{Fact, Recording},
     retries::{Retried, retries},
 };
@@ -254,6 +254,10 @@ impl SerialRun {
         self.classes =
             self.ledger.inputs.iter().map(|input| Class::of(input, plan, contract)).collect();
         self.samples = self.classes.iter().map(|class| class.sample(plan)).collect();
+        self.ledger
+            .writes
+            .iter_mut()
+            .for_each(|write| write.output = unmirrored(&write.output, contract));
         self.ledger.ids = Ids::default();
         for (work, sample) in self.samples.iter().enumerate() {
             self.ledger.identify(work, contract, sample);
@@ -407,14 +411,25 @@ impl SerialRun {
         })
     }
 
-    /// Returns what its inputs have left at a destination, without the masked fields. With `by_final_value`, that is the
-    /// last value of each entry after each input, and otherwise what still exists at the end.
-    pub(crate) fn observe(
-        &self,
-        name: &str,
-        by_final_value: bool,
-        mask: &[String],
-    ) -> Vec<Observed<'_>> {
+    /// True if all outputs about several inputs are batches, unlike the result of a join.
+    pub(crate) fn has_only_batches(&self, name: &str, layout: &Layout) -> bool {
+        let Ledger { ids, inputs, .. } = &self.ledger;
+        let (mut split, mut unsplit) = (layout.clone(), layout.clone());
+        (split.singles, unsplit.singles) = (Some(Vec::new()), None);
+        let is_of_one_topic = |item: &Item| {
+            item.named.iter().all(|work| inputs[*work].topic() == inputs[item.named[0]].topic())
+        };
+        let mut several = self.ledger.writes_to(name).filter(|write| self.causes(write).len() > 1);
+        several.all(|write| {
+            write.items(ids, &unsplit).iter().all(is_of_one_topic)
+                && write.items(ids, &split).iter().all(|item| item.named.len() < 2)
+        })
+    }
+
+    /// Returns what its inputs have left at a destination. If the layout is whole, that is the last value of each entry after each
+    /// input, and otherwise what still exists at the end.
+    pub(crate) fn observe(&self, name: &str, layout: &Layout) -> Vec<Observed<'_>> {
+        let by_final_value = layout.is_whole;
         let (ledger, mut all) = (&self.ledger, Vec::new());
         let writes = ledger.writes.iter().filter(|write| *write.output.destination == *name);
         let named = |write: &Write| ledger.named_in(&write.output.content);
@@ -426,8 +441,8 @@ impl SerialRun {
         };
         for write in writes.filter(|write| !by_final_value && remains(write)) {
             let Some(during) = write.during else { continue };
-            for item in write.items(&ledger.ids, false, mask) {
-                let works = item.named.iter().map(|(work, _)| *work);
+            for item in write.items(&ledger.ids, layout) {
+                let works = item.named.iter().copied();
                 let works = works.chain(item.named.is_empty().then_some(during));
                 all.extend(works.map(|work| Observed {
                     write,
@@ -449,7 +464,7 @@ impl SerialRun {
             for same in writes.chunk_by(|one, other| one.during == other.during) {
                 let write = same[same.len() - 1];
                 let item = write
-                    .items(&ledger.ids, true, mask)
+                    .items(&ledger.ids, layout)
                     .pop()
                     .filter(|_| !(is_removed && write.is_bare_removal()))
                     .unwrap_or_else(|| Item {

@@ -1,7 +1,7 @@
-//! Compares the fields of an output with the content that a contract gives it, word by word.
+//! Compares the fields of an output with the content that a contract gives it.
 
 use indexmap::IndexMap;
-use retrial_plan::{longest_match, shortened};
+use retrial_plan::{longest_match, matches_parts, matches_pattern, shortened};
 
 use crate::{
     ids::{Slots, is_unmistakable},
@@ -13,6 +13,9 @@ pub(crate) type Template = IndexMap<String, String>;
 
 /// The placeholder of a value that is taken from the serial run.
 pub(crate) const SERIAL: &str = "{serial}";
+
+/// The placeholder of any text, which may be empty.
+pub(crate) const ANY: &str = "{...}";
 
 /// A longer value would hide the rest of a contract.
 pub(crate) const MAX_VALUE_BYTES: usize = 240;
@@ -27,10 +30,28 @@ pub(crate) struct Known<'k> {
 }
 
 fn is_separator(character: char) -> bool {
-    character.is_whitespace() || ",;|/&?=()[]\"'\\".contains(character)
+    matches!(
+        character,
+        ' ' | '\t'
+            ..='\r'
+                | ','
+                | ';'
+                | '|'
+                | '/'
+                | '&'
+                | '?'
+                | '='
+                | '('
+                | ')'
+                | '['
+                | ']'
+                | '"'
+                | '\''
+                | '\\'
+    )
 }
 
-/// Splits a value into the words that are compared.
+/// Splits a value into words, each of which a placeholder may stand for.
 pub(crate) fn words(text: &str) -> Vec<&str> {
     text.split(is_separator).filter(|word| !word.is_empty()).collect()
 }
@@ -47,6 +68,19 @@ pub(crate) fn map_words(text: &str, mut replace: impl FnMut(usize, &str) -> Stri
         mapped += &piece[word.len()..];
     }
     mapped
+}
+
+/// Returns the separators of a text, with `w` for each word. Spaces count as one, since they may pad a number.
+pub(crate) fn skeleton(text: &str) -> String {
+    let (mut skeleton, mut last) = (String::new(), '\0');
+    for character in text.chars() {
+        let kind = if is_separator(character) { character } else { 'w' };
+        if kind != last || !matches!(kind, 'w' | ' ') {
+            skeleton.push(kind);
+        }
+        last = kind;
+    }
+    skeleton
 }
 
 pub(crate) fn is_null(value: &str) -> bool {
@@ -92,22 +126,40 @@ pub(crate) fn read_value(
     value: &str,
     known: Known<'_>,
 ) -> Option<String> {
-    let actual = words(value);
     match pattern {
         MASKED => return (!is_null(value)).then(|| MASKED.to_owned()),
-        SERIAL => return Some(actual.join(" ")),
+        _ if pattern == SERIAL || pattern == value => return Some(value.to_owned()),
+        _ if !pattern.contains('{') => return None,
+        _ if pattern.contains(ANY) => {
+            let parts = pattern
+                .split(ANY)
+                .map(|part| known.input.map_or(part.to_owned(), |input| fill(part, input)));
+            return matches_parts(Vec::from_iter(parts).iter().map(String::as_str), value)
+                .then(|| MASKED.to_owned());
+        }
+        _ if skeleton(pattern) != skeleton(value) => return None,
         _ => {}
     }
-    let expected = Some(words(pattern)).filter(|expected| expected.len() == actual.len())?;
-    let pairs = expected.into_iter().zip(actual);
-    let compared = pairs.map(|(expected, actual)| read_word(expected, name, actual, known));
-    Some(compared.collect::<Option<Vec<_>>>()?.join(" "))
+    let pairs = words(pattern).into_iter().zip(words(value));
+    let compared: Vec<_> = pairs
+        .map(|(expected, actual)| read_word(expected, name, actual, known))
+        .collect::<Option<_>>()?;
+    Some(map_words(pattern, |at, _| compared[at].to_owned()))
+}
+
+/// Returns the name of the variable in a pattern such as `pay_{$id}`, and its value in a word.
+pub(crate) fn bind<'t>(pattern: &'t str, word: &'t str) -> Option<(&'t str, &'t str)> {
+    let (head, rest) = pattern.split_once("{$")?;
+    let (variable, tail) = rest.split_once('}')?;
+    Some((variable, word.strip_prefix(head)?.strip_suffix(tail)?))
 }
 
 fn read_word<'w>(pattern: &str, name: &str, word: &'w str, known: Known<'_>) -> Option<&'w str> {
     let inside = |start| pattern.strip_prefix(start)?.strip_suffix('}');
     if pattern == MASKED {
         return (word != "null").then_some(MASKED);
+    } else if pattern.contains("{$") {
+        return bind(pattern, word).filter(|(_, value)| !is_null(value)).map(|_| MASKED);
     } else if let Some(choices) = inside("{any:") {
         return choices.split(':').any(|choice| choice == word).then_some(MASKED);
     }
@@ -126,7 +178,7 @@ fn read_word<'w>(pattern: &str, name: &str, word: &'w str, known: Known<'_>) -> 
 
 /// True if a pattern matches other words than those of the serial run.
 pub(crate) fn has_mask(pattern: &str) -> bool {
-    pattern.contains(MASKED) || pattern.contains("{any:")
+    [MASKED, ANY, "{any:"].iter().any(|mask| pattern.contains(mask))
 }
 
 pub(crate) fn has_placeholder(text: &str) -> bool {
@@ -154,15 +206,6 @@ pub(crate) fn generalise(text: &str, input: &Slots) -> String {
         .fold(text.to_owned(), |text, (slot, word)| text.replace(word, &format!("{{{slot}}}")))
 }
 
-/// Returns the words of some texts without their punctuation, which depends on their place in a list.
-pub(crate) fn bare_words<'t>(
-    texts: impl IntoIterator<Item = &'t String>,
-) -> impl Iterator<Item = &'t str> {
-    let all = texts.into_iter().flat_map(|text| words(text));
-    all.map(|word| word.trim_matches(|character: char| !character.is_alphanumeric()))
-        .filter(|word| !word.is_empty())
-}
-
 /// Returns the template with the words of a record, and with `{*}` for all its other placeholders.
 pub(crate) fn instantiate(template: &Template, input: &Slots) -> Fields {
     let instantiated = template.iter().map(|(name, pattern)| {
@@ -174,12 +217,6 @@ pub(crate) fn instantiate(template: &Template, input: &Slots) -> Fields {
     instantiated.collect()
 }
 
-/// True if a text about several records has every word that is expected for one of them.
-pub(crate) fn contains(fields: &Fields, expected: &Fields) -> bool {
-    let present: std::collections::BTreeSet<_> = bare_words(fields.values()).collect();
-    bare_words(expected.values()).all(|word| present.contains(word))
-}
-
 /// Returns the names of the fields that differ from what is expected. Both are as [`read`] or [`instantiate`] returns them,
 /// or unmasked.
 pub(crate) fn differences<'f>(actual: &'f Fields, expected: &'f Fields) -> Vec<&'f String> {
@@ -189,7 +226,10 @@ pub(crate) fn differences<'f>(actual: &'f Fields, expected: &'f Fields) -> Vec<&
             read_value(expected, name, actual, Known { input: Some(&Slots::new()), previous: None })
                 .is_none()
         }
-        _ => !name.contains('*'),
+        (Some(_), None) => {
+            expected.iter().all(|(key, value)| value != MASKED || !matches_pattern(key, name))
+        }
+        (None, _) => !name.contains('*'),
     };
     names.into_iter().filter(differs).collect()
 }

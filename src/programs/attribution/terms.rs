@@ -11,8 +11,8 @@ use std::{
 
 use indexmap::IndexMap;
 use retrial_history::{
-    Breach, ContractSetup, EffectSetup, Field, Medium, Output, OutputSetup, Question, Setup,
-    Standing,
+    Breach, ContractSetup, EffectSetup, EventId, Field, Medium, Output, OutputSetup, Question,
+    Setup, Standing,
 };
 use retrial_plan::{
     CausedOutput, ContractPlan, EffectKind, Plan, Untested, matches_masked, matches_pattern,
@@ -21,7 +21,7 @@ use retrial_plan::{
 use crate::{
     declared::Declared,
     ids::{Work, is_time},
-    items::{Fields, MASKED, is_masked},
+    items::{Fields, Item, Layout, MASKED, is_masked},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
     template::{self, Known, contrast, differences, quoted},
@@ -38,7 +38,7 @@ pub struct Terms {
     /// The destinations that each input reached, even if nothing of it stayed there.
     pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
     /// The destinations from which the serial run removes all that it writes, such as an inbox or a table of locks.
-    emptied: BTreeSet<Arc<str>>,
+    pub(crate) emptied: BTreeMap<Arc<str>, Destination>,
     pub(crate) reads: BTreeSet<Arc<str>>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
@@ -58,15 +58,15 @@ pub(crate) struct Destination {
     pub name: Arc<str>,
     /// The reason of its proposed waiver, if it is not required.
     pub asked: Option<String>,
-    pub mask: Vec<String>,
+    pub layout: Layout,
     pub templates: Vec<CausedOutput>,
     /// The index of its first effect. Each output that an input owes here is one effect.
     pub first_effect: usize,
     pub owed: BTreeMap<Class, Vec<Owed>>,
     /// The outputs without an id, each with the input that caused it, where that is known. One that occurs once is owed too.
     pub unnamed: BTreeMap<Fields, Vec<Option<Class>>>,
-    /// The values that each field passes through, each with the inputs during which it was written.
-    pub intermediate: BTreeMap<String, BTreeMap<String, BTreeSet<Option<Work>>>>,
+    /// See [`ContractPlan::intermediate`].
+    pub intermediate: IndexMap<String, Vec<String>>,
     /// Set if it is compared by its final state.
     pub entries: Option<Vec<Entry>>,
     /// See [`ContractPlan::merged`].
@@ -87,8 +87,6 @@ pub(crate) struct Destination {
     pub unproven_retry: Option<Arc<Output>>,
     /// See [`SerialRun::broadcasts`].
     pub broadcasts: BTreeMap<Class, usize>,
-    /// True if a request has a header that depends on its input, and is no copy of a part of that.
-    has_computed_header: bool,
     /// See [`Destination::is_mostly_unchanged`].
     is_unchanged: bool,
 }
@@ -100,17 +98,18 @@ pub(crate) struct Owed {
     pub template: usize,
     /// Its fields in the serial run, as they are compared; `None` if the run does not have this input.
     pub fields: Option<Fields>,
-    /// Without `fields`, they have placeholders.
-    pub headers: Fields,
-    /// How often it has the input's ids.
-    pub ids: usize,
+    /// True if it has an id of the input.
+    pub is_named: bool,
+    /// Its write in the serial run.
+    pub position: EventId,
 }
 
-/// An output of a generated input in the serial run.
+/// An output of the serial run that matches a template.
 #[derive(Clone)]
 pub(crate) struct Match {
-    work: Work,
-    /// Its fields as they are compared, and its headers. Long values are abridged.
+    pub work: Work,
+    pub item: Item,
+    /// Its fields as they are compared. Long values are abridged.
     pub fields: Fields,
 }
 
@@ -166,10 +165,9 @@ impl Terms {
                     differences.extend(destination.apply(plan, &setup.contract.ids, run).1);
                     let standing = destination.standing();
                     if !destination.templates.is_empty() {
-                        destination.keep_intermediate(run);
                         terms.destinations.insert(output.clone(), destination);
                     } else if !destination.has_background {
-                        terms.emptied.insert(output.clone());
+                        terms.emptied.insert(output.clone(), destination);
                     }
                     standing
                 }
@@ -242,9 +240,7 @@ impl Terms {
         setup.needs_whole_input = needs_whole_input;
         setup.stateful = self.stateful(&setup.contract, run);
         setup.is_general = setup.contract.is_general()
-            && self.destinations.values().all(|destination| {
-                destination.unnamed.is_empty() && !destination.has_computed_header
-            });
+            && self.destinations.values().all(|destination| destination.unnamed.is_empty());
     }
 
     /// Returns [`ContractSetup::stateful`]. Two consecutive samples of one key show such an output, if they are equal apart
@@ -426,7 +422,7 @@ impl Terms {
 
     /// True if a write adds an entry where the serial run leaves none.
     pub(crate) fn must_remove(&self, write: &Write) -> bool {
-        self.emptied.contains(&write.output.destination) && write.is_lasting()
+        self.emptied.contains_key(&write.output.destination) && write.is_lasting()
     }
 
     /// Returns the required effects that such an input owes.
@@ -556,12 +552,22 @@ impl Destination {
             cause
         });
         let asked = contract.ask.iter().find(|(written, _)| is_named(written) && !is_required);
+        let templates = Vec::from_iter(templates);
+        let listed = || templates.iter().flat_map(|cause| cause.content.keys());
+        let mut layout = Layout::new(mask, contract.by_final_value.iter().any(is_named), writes());
+        layout.constants.retain(|name, _| listed().all(|listed| listed != name));
+        layout.lists =
+            Some(listed().filter_map(|name| Some(name.split_once('[')?.0.to_owned())).collect());
+        let singles = templates.iter().map(|cause| cause.content.clone().into_iter().collect());
+        layout.singles = run.has_only_batches(name, &layout).then(|| singles.collect());
+        let intermediate = contract.intermediate.iter().find(|(written, _)| is_named(written));
         Ok(Destination {
             name: name.clone(),
             asked: asked.map(|(_, reason)| reason.clone()),
-            templates: templates.collect(),
-            mask,
-            entries: contract.by_final_value.iter().any(is_named).then(Vec::new),
+            templates,
+            entries: layout.is_whole.then(Vec::new),
+            layout,
+            intermediate: intermediate.map(|(_, values)| values.clone()).unwrap_or_default(),
             has_background: contract.background.iter().any(is_named),
             writes_last: run.writes_last(name),
             is_merged: contract.merged.contains_key(&**name),
@@ -573,18 +579,18 @@ impl Destination {
         })
     }
 
-    /// Returns the outputs of a run that match each template of this destination, or else the first difference.
+    /// Returns a destination and the outputs of a run that match each of its templates, or else the first difference.
     pub fn fit(
         name: &Arc<str>,
         plan: &Plan,
         contract: &ContractPlan,
         run: &SerialRun,
-    ) -> Result<Vec<Vec<Match>>, String> {
+    ) -> Result<(Self, Vec<Vec<Match>>), String> {
         let Ok(mut destination) = Destination::new(name, contract, run) else {
-            return Ok(Vec::new());
+            return Ok(Default::default());
         };
         let (matches, differences) = destination.apply(plan, &contract.ids, run);
-        differences.into_iter().next().map_or(Ok(matches), Err)
+        differences.into_iter().next().map_or(Ok((destination, matches)), Err)
     }
 
     /// Matches the outputs of a run with the templates, and keeps their values. Returns the matches of each, and the differences.
@@ -595,7 +601,7 @@ impl Destination {
         run: &SerialRun,
     ) -> (Vec<Vec<Match>>, Vec<String>) {
         let mut matches = vec![Vec::new(); self.templates.len()];
-        let observed = run.observe(&self.name, self.entries.is_some(), &self.mask);
+        let observed = run.observe(&self.name, &self.layout);
         let mut by_work = vec![Vec::new(); run.classes.len()];
         observed.iter().for_each(|output| by_work[output.work].push(output));
         let (mut uses, mut missing) =
@@ -606,14 +612,14 @@ impl Destination {
             for (output, matched) in outputs.iter().zip(matched) {
                 if let Some((template, fields)) = matched {
                     uses[template] += 1;
-                    if matches!(run.classes[work], Class::Generated(..)) {
-                        let headers = output.item.headers.iter().filter(|_| output.is_named());
-                        let all = fields
-                            .iter()
-                            .chain(headers)
-                            .map(|(name, value)| (name.clone(), template::abridged(value)));
-                        matches[template].push(Match { work, fields: all.collect() });
-                    }
+                    let abridged = fields
+                        .iter()
+                        .map(|(name, value)| (name.clone(), template::abridged(value)));
+                    matches[template].push(Match {
+                        work,
+                        item: output.item.clone(),
+                        fields: abridged.collect(),
+                    });
                     self.keep(plan, run, output, template, fields);
                 } else if output.is_named() || !self.has_background {
                     let line = self.describe_unmatched(run, output, &mut left);
@@ -664,11 +670,6 @@ impl Destination {
             let templates = self.templates.iter().enumerate();
             let templates = templates.filter(|(_, cause)| is_own(cause) || cause.sample.is_none());
             let matching = templates.filter_map(|(index, cause)| {
-                if output.is_named() && (cause.batched || output.item.named.len() > 1) {
-                    let expected = template::instantiate(&cause.content, input);
-                    return template::contains(&output.item.fields, &expected)
-                        .then_some((index, expected));
-                }
                 let known = Known { input: Some(input), previous };
                 Some((index, template::read(&cause.content, &output.item.fields, known)?))
             });
@@ -751,35 +752,14 @@ impl Destination {
             let fields = self.compared(&output.item.fields).unwrap_or(fields);
             return self.unnamed.entry(fields).or_default().push(class);
         }
-        let ids = output
-            .item
-            .named
-            .iter()
-            .find(|(work, _)| *work == output.work)
-            .map_or(1, |named| named.1);
-        let (input, is_generated) =
-            (run.ledger.inputs[output.work].slots(), matches!(class, Class::Generated(..)));
-        let own = output.item.headers.iter().filter(|_| is_generated);
-        let headers =
-            own.map(|(name, value)| (name.clone(), template::generalise(value, input))).collect();
-        let general = Owed { template, fields: None, headers, ids };
+        let general = Owed { template, fields: None, is_named: true, position: output.write.event };
         let times = cause.times.unwrap_or(1) as usize;
         let extra = self.owed.entry(class.extra(plan)).or_default();
         if extra.iter().filter(|owed| owed.template == template).count() < times {
             extra.push(general.clone());
         }
-        for owed in
-            extra.iter_mut().filter(|owed| owed.template == template && output.item.is_alone)
-        {
-            let before = owed.headers.len();
-            owed.headers.retain(|name, pattern| {
-                output.item.headers.get(name) == Some(&template::fill(pattern, input))
-            });
-            self.has_computed_header |= owed.headers.len() < before;
-        }
-        if is_generated {
-            let own =
-                Owed { fields: Some(fields), headers: output.item.headers.clone(), ..general };
+        if matches!(class, Class::Generated(..)) {
+            let own = Owed { fields: Some(fields), ..general };
             self.owed.entry(class.clone()).or_default().push(own);
         }
     }
@@ -791,8 +771,8 @@ impl Destination {
                 let owed = Owed {
                     template: 0,
                     fields: Some(fields.clone()),
-                    headers: Fields::new(),
-                    ids: 0,
+                    is_named: false,
+                    position: EventId::default(),
                 };
                 self.owed.entry(class.clone()).or_default().push(owed);
             }
@@ -804,7 +784,7 @@ impl Destination {
         }
         let entries = ledger.entries(&self.name).into_iter().map(|writes| -> Entry {
             let versions = writes.into_iter().map(|write| {
-                let item = write.items(&ledger.ids, true, &self.mask).pop();
+                let item = write.items(&ledger.ids, &self.layout).pop();
                 let fields = item.map(|item| self.compared(&item.fields).unwrap_or(item.fields));
                 (write.during.map(|work| run.classes[work].clone()), fields)
             });
@@ -916,7 +896,7 @@ impl Destination {
             Some(reason) => Standing::Asked(reason.clone()),
             None => Standing::Judged {
                 masked: masked
-                    .chain(self.mask.clone())
+                    .chain(self.layout.mask.clone())
                     .collect::<BTreeSet<_>>()
                     .into_iter()
                     .collect(),

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap as HashMap;
 use crate::{
     declared::is_empty_batch,
     ids::Work,
-    items::{Fields, Item, MASKED, payload},
+    items::{Fields, Item, MASKED, columns, payload},
     judge::Judge,
     ledger::{DELETED, Write},
     recording::FinalLogs,
@@ -139,13 +139,14 @@ impl Totals<'_> {
     /// Reports the outputs that have the id of a record, and are there beside all that it owes.
     fn leftovers(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
-        if self.destination.asked.is_some() || self.destination.is_printed {
+        if self.destination.asked.is_some() {
             return findings;
         }
         for (write, leftover) in self.remains().leftovers(self.destination) {
             let surplus = |how| self.surplus(write, how);
             match leftover {
                 Leftover::Covered | Leftover::Unspecified => {}
+                Leftover::Wrong(_) if is_waived(self.judge, &self.destination.name) => {}
                 Leftover::Wrong(fields) => findings.push(Finding::wrong(write, fields)),
                 Leftover::Repetition => findings.extend(surplus(Deviation::Excess)),
                 Leftover::Unexpected => findings.extend(surplus(Deviation::Unexpected)),
@@ -161,10 +162,8 @@ impl Totals<'_> {
 
     /// True if the contract cannot say what a write must contain, so that only the number of such writes can be wrong.
     fn has_free_content(&self, write: &Write) -> bool {
-        let (Destination { asked, is_printed, .. }, content) =
-            (self.destination, &write.output.content);
+        let (Destination { asked, .. }, content) = (self.destination, &write.output.content);
         asked.is_some()
-            || *is_printed
             || write.follows_bad_record
             || (is_empty_batch(content) && !content.fields.is_empty())
     }
@@ -261,18 +260,27 @@ impl Totals<'_> {
                 value.iter().filter(|(name, own)| name.starts_with(Field::KEY) && *own != MASKED)
             };
             actual.retain(|found| {
-                last(found).is_none_or(|fields| {
-                    key().any(|(name, own)| {
-                        fields.get(name).is_none_or(|other| words(other) != words(own))
-                    })
-                })
+                last(found)
+                    .is_none_or(|fields| key().any(|(name, own)| fields.get(name) != Some(own)))
             });
         }
         let (excused, mut spare, mut findings) = (self.excused(), self.spare(), Vec::new());
         for (entry, found) in pair(unmatched, &mut actual) {
+            // A repeated or an excused record shifts the elements of a list, so an explanation takes that as one value.
+            let entry = &Vec::from_iter(
+                entry.iter().map(|(by, value)| (by.clone(), value.as_ref().map(joined))),
+            );
+            let values = Vec::from_iter(found.iter().map(|(_, value)| value.map(joined)));
+            let found: Versions<'_> = found
+                .iter()
+                .zip(&values)
+                .map(|((write, _), value)| (*write, value.as_ref()))
+                .collect();
             let (what, added) = match (last(&found), goal(entry)) {
                 (None, None) => continue,
-                (value, _) if self.is_explained(entry, value, &excused) => continue,
+                (value, goal) if value != goal && self.is_explained(entry, value, &excused) => {
+                    continue;
+                }
                 (Some(value), Some(goal)) => {
                     let names = differences(value, goal);
                     let are_added = names.iter().all(|name| !goal.contains_key(*name));
@@ -360,19 +368,24 @@ impl Totals<'_> {
                 .zip(number(goal, name))
             else {
                 // A list lacks the elements that those records add.
-                let elements = |fields: Option<&'_ Fields>| -> BTreeSet<String> {
-                    fields
-                        .and_then(|fields| fields.get(*name))
-                        .map_or(Vec::new(), |value| words(value))
-                        .into_iter()
-                        .map(Into::into)
-                        .collect()
+                let added = shares().flat_map(|at| {
+                    let mut new = elements(entry[at].1.as_ref(), name);
+                    for old in elements(before(at), name) {
+                        new.iter().position(|own| *own == old).map(|at| new.remove(at));
+                    }
+                    new
+                });
+                let [has, needs] = [actual, goal].map(|fields| elements(Some(fields), name));
+                let mut added = Vec::from_iter(added);
+                let is_added = |element| {
+                    added
+                        .iter()
+                        .position(|own| *own == element)
+                        .map(|at| added.remove(at))
+                        .is_some()
                 };
-                let added: BTreeSet<_> = shares()
-                    .flat_map(|at| &elements(entry[at].1.as_ref()) - &elements(before(at)))
-                    .collect();
-                let (has, needs) = (elements(Some(actual)), elements(Some(goal)));
-                return has != needs && has.is_subset(&needs) && (&needs - &has).is_subset(&added);
+                return remainder(&needs, &has)
+                    .is_some_and(|lacking| lacking.into_iter().all(is_added));
             };
             let step = |at: usize| share(entry, at, name);
             let steps =
@@ -396,7 +409,7 @@ impl Totals<'_> {
         let (actual, expected) = (last(found)?, goal(entry)?);
         let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
             let (has, needs) = (words(actual.get(name)?), words(expected.get(name)?));
-            return Some(has.len() > needs.len() && needs.iter().all(|word| has.contains(word)));
+            return Some(remainder(&has, &needs).is_some());
         };
         // A merged entry may have only one value, so all entries show the direction, and the number of writes nothing.
         let Destination { entries, is_merged, .. } = self.destination;
@@ -418,7 +431,9 @@ impl Totals<'_> {
 
     /// Returns the fields in which an entry differs, if all of them have gone further than in the serial run.
     fn beyond(&self, entry: &[Version], found: &Versions<'_>) -> Option<Vec<String>> {
-        let names = differences(last(found)?, goal(entry)?).into_iter();
+        let names = Some(differences(last(found)?, goal(entry)?))
+            .filter(|names| !names.is_empty())?
+            .into_iter();
         names.map(|name| self.is_beyond(entry, found, name)?.then(|| name.clone())).collect()
     }
 
@@ -536,6 +551,23 @@ impl Totals<'_> {
 
 /// A value of an entry in the serial run, with its input.
 type Version = (Option<Class>, Option<Fields>);
+
+fn joined(fields: &Fields) -> Fields {
+    columns(fields).into_iter().map(|(path, values)| (path, values.join(", "))).collect()
+}
+
+fn elements<'f>(fields: Option<&'f Fields>, name: &str) -> Vec<&'f str> {
+    fields.and_then(|fields| fields.get(name)).map_or(Vec::new(), |value| words(value))
+}
+
+/// Returns what a list has beside a shorter one; `None` unless it has all elements of that, in their order.
+fn remainder<'e>(longer: &[&'e str], shorter: &[&str]) -> Option<Vec<&'e str>> {
+    let mut shorter = shorter.iter().peekable();
+    let rest = Vec::from_iter(
+        longer.iter().copied().filter(|element| shorter.next_if(|next| *next == element).is_none()),
+    );
+    (shorter.next().is_none() && !rest.is_empty()).then_some(rest)
+}
 
 /// Returns the final value of an entry in the serial run; `None` if it was removed.
 fn goal(entry: &[Version]) -> Option<&Fields> {

@@ -26,7 +26,7 @@ pub(crate) fn turn(judge: &Judge<'_>, write: &Write, owner: Option<Work>) -> Opt
     let destination = terms.destinations.get(&output.destination).filter(|destination| {
         destination.entries.is_none() && terms.setup.stateful.contains(&output.destination)
     })?;
-    let items = write.items(&ledger.ids, false, &destination.mask);
+    let items = write.items(&ledger.ids, &destination.layout);
     let [item] = &items[..] else { return None };
     let actual = destination.compared(&item.fields).filter(|_| item.named.is_empty())?;
     let has_key = |input: &Given| {

@@ -69,9 +69,9 @@ impl<'r> Remains<'r> {
         }
     }
 
-    /// True for a malformed or rejected input, for which a contract says nothing.
+    /// True for an input such as a malformed one, of which no serial run shows what its usual outputs contain.
     fn is_bad(&self, work: Work) -> bool {
-        self.judge.ledger.is_waived(work) || self.judge.ledger.inputs[work].rejection.is_some()
+        self.judge.ledger.is_waived(work) && self.judge.ledger.inputs[work].rejection.is_none()
     }
 
     /// Classifies the items with an id at a destination that is compared for each record.
@@ -89,10 +89,13 @@ impl<'r> Remains<'r> {
             let is_permitted = judge.is_permitted(&write.output, item, work);
             // Some of the records in a running total may have been redelivered only after the write.
             let is_known = is_permitted
-                || difference.as_ref().is_some_and(|fields| destination.is_intermediate(fields))
+                || difference.as_ref().is_some_and(|fields| {
+                    destination.is_intermediate(fields, Some(&ledger.inputs[work]))
+                })
                 || repeated(&ledger.inputs, |work| judge.class(work), destination, item).is_some();
             if !destination.effects(&class).all(has) {
-                let is_lost = self.is_owed(&class) && !has(terms.alternative());
+                let is_lost =
+                    self.is_owed(&class) && !ledger.is_waived(work) && !has(terms.alternative());
                 return match difference.filter(|fields| !fields.is_empty()) {
                     Some(fields) if is_lost && !is_permitted => {
                         Leftover::Wrong(fields.into_keys().collect())
@@ -112,30 +115,28 @@ impl<'r> Remains<'r> {
         };
         for write in self.writes().filter(|write| write.output.destination == destination.name) {
             for item in &write.unmatched {
-                all.extend(
-                    item.named.iter().map(|(work, _)| (write, classify(write, item, *work))),
-                );
+                all.extend(item.named.iter().map(|work| (write, classify(write, item, *work))));
             }
         }
         all
     }
 
-    /// Returns the writes that a later one has replaced, and whose values no entry passes through in the serial run.
+    /// Returns the writes that a later one has replaced, and whose values the contract does not list as intermediate.
     fn overwritten(&self, destination: &'r Destination) -> impl Iterator<Item = &'r Write> {
         let judge @ Judge { ledger, plan, .. } = self.judge;
         // Topics are read in any order, so the parts of an entry may arrive in another one than in the serial run.
         let is_join = plan.groups.get(self.of).is_some_and(|group| plan.inputs_of(group).len() > 1);
         let is_known = move |write: &Write, item: &Item| {
-            let work = item.named.first().map(|(work, _)| *work);
+            let work = item.named.first().copied();
             let is_excused = match work {
                 Some(work) => self.is_bad(work) || judge.is_permitted(&write.output, item, work),
-                None => destination.has_background || self.quotes_bad_record(write),
+                None => destination.has_background || self.quotes_bad_record(write, true),
             };
             let class = work.map(|work| judge.class(work));
             let input = class.as_ref().zip(work.map(|work| &ledger.inputs[work]));
             let mut difference = destination.difference(item, input);
             difference.retain(|_, value| !(is_join && is_null(value)));
-            is_excused || destination.is_intermediate(&difference)
+            is_excused || destination.is_intermediate(&difference, input.map(|(_, input)| input))
         };
         ledger.writes_to(&destination.name).filter(move |write| {
             let by = &write.output.by;
@@ -144,10 +145,11 @@ impl<'r> Remains<'r> {
                 Some(group) => group.members.iter().any(|member| **member == **by),
                 None => !plan.has_sink_at(by) && !self.is_delegated(write),
             };
-            let items =
-                || write.items(&ledger.ids, destination.entries.is_some(), &destination.mask);
+            let items = || write.items(&ledger.ids, &destination.layout);
             write.next.is_some()
-                && !(write.unmatched.is_empty() && write.assumptions.is_empty())
+                && (destination.templates.is_empty()
+                    || !write.unmatched.is_empty()
+                    || !write.assumptions.is_empty())
                 && !write.is_bare_removal()
                 && write.copies(self.logs) > 0
                 && is_own()
@@ -162,9 +164,9 @@ impl<'r> Remains<'r> {
             .is_some_and(|(group, _)| group != self.of && plan.has_contract(group))
     }
 
-    /// True if a write in the round of a bad input has the key or the whole value of one. Its time alone does not show that it
-    /// is for that input.
-    fn quotes_bad_record(&self, write: &Write) -> bool {
+    /// True if a write in the round of a bad input has the whole value of one or, with `by_key`, its key. Its time alone does not
+    /// show that it is for that input.
+    fn quotes_bad_record(&self, write: &Write, by_key: bool) -> bool {
         let (inputs, written) = (&self.judge.ledger.inputs, &write.output.content.fields);
         let is_quoted = |field: &Field| written.iter().any(|own| own.value.contains(&*field.value));
         let are_quoted = |fields: Vec<&Field>| {
@@ -173,7 +175,8 @@ impl<'r> Remains<'r> {
         let mut bad = (0..inputs.len()).filter(|work| self.is_bad(*work)).map(|work| &inputs[work]);
         write.follows_bad_record
             && bad.any(|input| {
-                are_quoted(input.key().collect()) || are_quoted(payload(&input.content).collect())
+                (by_key && are_quoted(input.key().collect()))
+                    || are_quoted(payload(&input.content).collect())
             })
     }
 
@@ -188,11 +191,17 @@ impl<'r> Remains<'r> {
                 _ => destination.asked.is_some().then_some(write),
             })
         });
-        // Where updates are merged, the serial run has only some of the values.
-        let unmerged =
-            terms.destinations.values().filter(|own| !own.is_merged && !own.needs_whole_input());
-        let overwritten = unmerged.flat_map(|destination| self.overwritten(destination));
-        let others = self.writes().filter(|write| {
+        let known = terms.destinations.values().chain(terms.emptied.values());
+        let overwritten = known.flat_map(|destination| self.overwritten(destination));
+        // Others may have read an entry before it was removed, unless it was on the program's own disk. A record that was only put
+        // aside for a retry is judged by what becomes of it.
+        let removed = self.judge.ledger.writes.iter().filter(|write| {
+            write.next.is_some()
+                && write.store != write.output.by
+                && write.assumptions.is_empty()
+                && terms.setup.select(Some(&write.output.destination)).next().is_none()
+        });
+        let others = self.writes().chain(removed).filter(|write| {
             let topic = write.output.destination.strip_prefix("topic ");
             !topic.is_some_and(&reads) && self.is_uncompared(write)
         });
@@ -211,9 +220,6 @@ impl<'r> Remains<'r> {
         {
             return false;
         }
-        // Without an id, it may be for the bad record, or be the program's own state, like a checkpoint or a lease.
-        let needs_id = self.quotes_bad_record(write)
-            || matches!(output.medium, Medium::File | Medium::Expiring);
         if let Some(destination) = terms.destinations.get(name) {
             // Totals leave out the removal of an entry that is older than the trial.
             let is_left_out = |item: &Item| item.named.is_empty() || destination.entries.is_some();
@@ -234,23 +240,28 @@ impl<'r> Remains<'r> {
                 && !write.is_bare_removal()
                 && write.unmatched.iter().any(|item| item.named.is_empty() && is_new(item));
             return (is_new_removal || is_only_counted)
-                && !(needs_id || destination.has_background);
+                && !(destination.has_background || self.quotes_bad_record(write, true));
         }
         let standing = terms.setup.select(Some(name)).next().map(|known| &known.standing);
+        // A bad record may be put aside anywhere, and a tombstone may remove the entries of its key.
+        let is_usual = standing.is_some() || write.is_bare_removal();
+        if self.quotes_bad_record(write, is_usual) {
+            return false;
+        }
         let is_covered = |item: &Item, work: Work| {
             // Where the serial run leaves nothing, neither does a removal or an entry that expires.
             let reached = terms.reached.get(&self.judge.class(work));
-            self.is_bad(work)
+            (self.is_bad(work) && (is_usual || !ledger.is_malformed(work)))
                 || write.credits.iter().any(|credit| credit.work == work)
                 || self.judge.is_permitted(output, item, work)
                 || reached.is_some_and(|all| !write.is_lasting() && all.contains(name))
         };
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
-            [] => (standing.is_none() || terms.must_remove(write)) && !needs_id,
+            [] => standing.is_none() || terms.must_remove(write),
             works => works.iter().any(|work| !is_covered(item, *work)),
         };
         !matches!(standing, Some(Standing::NotJudged(_)))
-            && write.items(&ledger.ids, false, &[]).iter().any(is_unexpected)
+            && self.judge.items(write).iter().any(is_unexpected)
     }
 }
 

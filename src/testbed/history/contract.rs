@@ -52,7 +52,7 @@ impl Breach {
             Breach::Differs(lines) => (
                 "differs from its contract",
                 lines,
-                "If that is intended, run `retrial check --update` with the scenario, and review the change.",
+                "If that is intended, run `retrial check --write FILE` with the scenario, and review the change.",
             ),
             Breach::Disagrees(lines) => (
                 "loses or repeats work without any fault",

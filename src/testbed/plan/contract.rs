@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{EventName, Expectation, Plan, ProducerPlan, Reference, Span, Trigger, named};
 
 /// What the records of a group, or the requests of a caller, must cause. `retrial check --write` proposes it from serial runs
-/// without faults, and `--update` proposes it again. As long as it has no `causes`, each command proposes the rest anew.
+/// without faults, and updates it later. As long as it has no `causes`, each command proposes the rest anew.
 ///
 /// Outputs have the names that `retrial check` lists. In `require`, `mask`, `waive` and `permit`, * stands for any text, and
 /// the longest pattern applies.
@@ -46,9 +46,13 @@ pub struct ContractPlan {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub background: Vec<String>,
     /// The fields of each output that are not compared at all, such as the number of an attempt. The end of a field's
-    /// path is enough.
+    /// path is enough. With "order of value.tags", the elements of that list may come in any order.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub mask: IndexMap<String, Vec<String>>,
+    /// For each output, the further values that a field may have until its entry is overwritten or removed, written as in
+    /// `causes`. An empty text stands for an absent field, and {...} for any value or none.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub intermediate: IndexMap<String, IndexMap<String, Vec<String>>>,
     /// Proposed waivers, each with its reason. Such an output is compared, and if some of it is missing, the verdict is
     /// unknown until you move it to `waive` or to `require`.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
@@ -78,7 +82,7 @@ pub struct ContractPlan {
     /// The outputs that the samples cause. If the program's serial run differs from them, the check fails at once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<CausedOutput>,
-    /// True while `--update` proposes it again. Not a key of scenario files.
+    /// True while `--write` proposes it again. Not a key of scenario files.
     #[serde(skip)]
     pub is_outdated: bool,
 }
@@ -109,17 +113,15 @@ pub struct CausedOutput {
     /// serial run shows which.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
-    /// True if it is always one text about several records. That text must then contain the words of `content`.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    pub batched: bool,
-    /// Its fields, which are compared word by word. {value.id} is that field of the record. {*} is a masked value, such
-    /// as a time: anything but null. {any:paid:free} is one of those words. {serial} depends on the record, and must be
-    /// as in the serial run. So must {+25}, a number that each record increases by 25. In a name, * stands for any text.
+    /// All of its fields. {value.id} is that field of the record. {*} is a masked value or word, such as a time: anything
+    /// but null. {$payment} is a generated id, which must be the same wherever the outputs of one record have it.
+    /// {any:paid:free} is one of those words. {serial} depends on the record, and must be as in the serial run. So must
+    /// {+25}, a number that each record increases by 25, and any header of a request that is not listed. In a name, *
+    /// stands for any text. A list whose elements are named without their indices is a batch: each is an output of its own.
     #[serde(default)]
     pub content: IndexMap<String, String>,
-    /// What `content` leaves to the serial run, as it is for the first record that causes this output: the fields with
-    /// {serial}, and the headers of a request. So an edit of those is a difference too. A long value is written as its
-    /// checksum: {crc32c:1a2b3c4d}.
+    /// The fields with {serial}, as they are for the first record that causes this output, so that an edit of those is a
+    /// difference too. A long value is written as its checksum: {crc32c:1a2b3c4d}.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub first: IndexMap<String, String>,
 }
@@ -131,8 +133,9 @@ pub struct Alternative {
     /// The one output that it replaces, as a second provider does. If omitted, it replaces all outputs of its record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instead_of: Option<String>,
-    /// The fields that it must have beside an id, written as in `causes`. If omitted, it must contain the record's whole
-    /// value or, with `instead-of`, all of it that the replaced output contains.
+    /// Its fields, written as in `causes`. {value} is the record's whole value, and {...} is any text. A field that is not
+    /// listed must be as in the usual output, unless it is a serial key or a header of a request. If this is omitted, it
+    /// must equal the output of `instead-of`, or else have an unchanged copy of the record's value beside any other fields.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub content: IndexMap<String, String>,
     /// True if the program may choose it without any fault, as one of several mirrors. It needs `instead-of`, and counts as
@@ -154,7 +157,7 @@ pub fn matches_masked(written: &str, name: &str) -> bool {
 }
 
 /// True if the name consists of these parts, with any text between them.
-fn matches_parts<'p>(mut parts: impl DoubleEndedIterator<Item = &'p str>, name: &str) -> bool {
+pub fn matches_parts<'p>(mut parts: impl DoubleEndedIterator<Item = &'p str>, name: &str) -> bool {
     let Some(rest) = name.strip_prefix(parts.next().unwrap_or_default()) else { return false };
     let Some(end) = parts.next_back() else { return rest.is_empty() };
     parts
@@ -277,6 +280,8 @@ pub enum Untested<'n> {
     Aborted(&'n str),
     /// The partitions of this output to which one record causes equal sends.
     Partitions(&'n str),
+    /// The choice between this output and its mirrors.
+    Mirrors(&'n str),
 }
 
 impl Untested<'_> {
@@ -292,6 +297,7 @@ impl std::fmt::Display for Untested<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Untested::Input(topic) => write!(f, "input {topic}"),
+            Untested::Mirrors(output) => write!(f, "choice among the mirrors of {output}"),
             Untested::Group(group) => write!(f, "group {group}"),
             Untested::Peer(address) => write!(f, "peer {address}"),
             Untested::Sample(sample) => write!(f, "sample {sample}"),

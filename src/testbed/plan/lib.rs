@@ -77,7 +77,7 @@ pub use chaos::{ChaosFault, ChaosPlan, Victim};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
 pub use contract::{
     Alternative, CausedOutput, ContractPlan, Level, Untested, longest_match, matches_masked,
-    matches_pattern,
+    matches_parts, matches_pattern,
 };
 pub use discovery::{Discovery, SMTPS_PORT};
 pub use duration::{Span, SpanRange, SpanShape};

@@ -3,6 +3,7 @@
 mod doubts;
 mod inputs;
 mod outputs;
+mod patches;
 mod pipeline;
 mod review;
 mod subject;

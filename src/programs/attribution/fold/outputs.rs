@@ -5,11 +5,13 @@ use std::sync::Arc;
 use retrial_history::{Change, Delivery, Medium, Output, ProgramEvent};
 use retrial_plan::Action;
 
-use super::subject::Subject;
+use super::{patches, subject::Subject};
 use crate::{
     ids::Work,
     judge::Eligible,
+    ledger::unmirrored,
     recording::Observation,
+    template::contrast,
     turns::{Turn, turn},
 };
 
@@ -21,6 +23,7 @@ impl Subject {
         topic: Option<&Arc<str>>,
         has_faults: bool,
     ) {
+        let output = &unmirrored(output, &self.terms.setup.contract);
         self.on_declaration(event, output);
         let is_member = self.is_group() && self.machines.contains(&output.by);
         let is_shared_view =
@@ -60,6 +63,7 @@ impl Subject {
             _ if is_own => {
                 let is_read = topic.is_some_and(|it| self.reads.contains(it));
                 let eligible = match is_compared {
+                    true if output.medium == Medium::Printed => Eligible::Caused,
                     // A hand-written effect is not an alternative too.
                     true if has_faults && matched.is_none() && !is_read && !is_overwrite => {
                         Eligible::Alternatives
@@ -136,7 +140,26 @@ impl Subject {
     ) -> Vec<(Work, usize)> {
         let write = &self.ledger.writes[index];
         let (event, output) = (write.event, Arc::clone(&write.output));
-        let mut reading = self.judge().read(write, eligible);
+        let (judge, mut differing) = (self.judge(), Vec::new());
+        let mut reading = judge.read(write, eligible);
+        let assumptions =
+            patches::assume(&judge, write, eligible == Eligible::Alternatives, &mut reading);
+        reading.unmatched.retain_mut(|item| {
+            let Some(destination) = judge.terms.destinations.get(&output.destination) else {
+                return false;
+            };
+            for &work in
+                item.named.iter().filter(|_| !destination.is_printed && destination.asked.is_none())
+            {
+                let nearest = judge.nearest(destination, item, work);
+                differing
+                    .extend(nearest.map(|(_, expected)| (work, contrast(&item.fields, &expected))));
+            }
+            if let Some(compared) = destination.compared(&item.fields) {
+                (item.fields, item.is_expected) = (compared, true);
+            }
+            true
+        });
         let is_new = eligible >= Eligible::Caused && index + 1 == self.ledger.writes.len();
         let owner = reading.effects.last().map(|(work, _)| *work);
         let own =
@@ -147,7 +170,7 @@ impl Subject {
                     .turns
                     .insert(effect, difference.is_none());
             }
-            reading.differing.extend(difference.map(|how| (receipts[0].0, how)));
+            differing.extend(difference.map(|how| (receipts[0].0, how)));
         }
         if let Some((effect, problem)) = reading.unattributed.filter(|_| !self.is_uncertain) {
             self.doubt(&self.explain(effect, &output, problem));
@@ -155,7 +178,7 @@ impl Subject {
         if let Some(reason) = &reading.doubt {
             self.doubt(reason);
         }
-        for (work, how) in reading.differing {
+        for (work, how) in differing {
             tracing::debug!(work, how, "not what the record owes");
             self.emit_about(self.in_hand(work, &output.by), event, |of| ProgramEvent::Differed {
                 of,
@@ -176,7 +199,7 @@ impl Subject {
         write
             .unmatched
             .retain(|item| !is_read || item.named.is_empty() || output.change != Change::Append);
-        write.assumptions = reading.assumptions;
+        write.assumptions = assumptions;
         reading.effects
     }
 }

@@ -149,8 +149,9 @@ impl Subject {
     /// Adds the words of a further record of an input, if they are new. Returns true if so.
     pub(super) fn add_repetition(&mut self, work: Work, content: &Content) -> bool {
         let input = &mut self.ledger.inputs[work];
-        let words = (input.content != *content).then(|| slots(content));
-        let new = words.filter(|words| !input.repetitions.contains(words));
-        new.map(|words| input.repetitions.push(words)).is_some()
+        let is_new = input.content != *content
+            && input.repetitions.iter().all(|(known, _)| known != content);
+        input.repetitions.extend(is_new.then(|| (content.clone(), slots(content))));
+        is_new
     }
 }

@@ -14,6 +14,7 @@ use crate::{
     terms::Destination,
     totals::{Finding, Sent, Totals},
     unexpected::Remains,
+    variables::dangling,
 };
 
 impl Subject {
@@ -89,12 +90,20 @@ impl Subject {
                 }
                 (about, None) => {
                     let of = self.name.clone();
-                    let answer = propose::mask_line(&destination.name, &destination.mask, &mask);
+                    let answer =
+                        propose::mask_line(&destination.name, &destination.layout.mask, &mask);
                     let what = format!("{what} at {output}");
                     questions
                         .push((write, Question { of, about, outputs: vec![output], what, answer }));
                 }
             }
+        }
+        for (write, what) in dangling(&remains) {
+            let (output, how) = (write.output.destination.clone(), Deviation::Unexpected);
+            events.push((
+                Some(write.event),
+                ProgramEvent::Deviated { output, how, what: what.into() },
+            ));
         }
         let has_deviated = !events.is_empty();
         let questions = questions

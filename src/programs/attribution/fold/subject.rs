@@ -16,7 +16,6 @@ use crate::{
     ids::Work,
     judge::Judge,
     ledger::{Credit, Ledger, Origin},
-    propose::Additions,
     serial::topic_of,
     terms::Terms,
 };
@@ -87,7 +86,7 @@ impl Subject {
     }
 
     pub(super) fn judge(&self) -> Judge<'_> {
-        Judge { plan: &self.plan, terms: &self.terms, ledger: &self.ledger, proposer: &Additions }
+        Judge { plan: &self.plan, terms: &self.terms, ledger: &self.ledger }
     }
 
     /// Gives a new input its ids.

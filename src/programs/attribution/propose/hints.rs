@@ -7,9 +7,8 @@ use retrial_history::{Field, Medium, Output};
 use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
 
 use crate::{
-    ids::has_digit,
+    ids::{has_digit, lower_words},
     items::payload,
-    judge::lower_words,
     ledger::{Given, last_name},
     serial::SerialRun,
     template::words,
@@ -26,11 +25,11 @@ const COMPLAINTS: [&str; 7] =
     ["skipped", "skipping", "failed", "error", "errors", "warn", "warning"];
 
 /// The beginnings of the words by which a result reports a failure.
-pub(super) const FAILURES: [&str; 9] =
+pub(crate) const FAILURES: [&str; 9] =
     ["fail", "error", "reject", "declin", "cancel", "abort", "unavail", "timeout", "dead"];
 
 /// True if a value is one word that reports a failure.
-pub(super) fn is_failure(value: &str) -> bool {
+pub(crate) fn is_failure(value: &str) -> bool {
     matches!(words(value)[..], [word] if !has_digit(word) && FAILURES.iter().any(|mark| word.to_lowercase().contains(mark)))
 }
 
@@ -67,26 +66,27 @@ pub(super) fn of_destination(runs: &[SerialRun; 2], name: &str) -> Option<&'stat
 }
 
 /// True for a field that may be computed from a secret, which differs between machines and must not be saved.
-pub(super) fn is_signature(field: &str) -> bool {
+fn is_signature(field: &str) -> bool {
     const MARKS: [&str; 8] =
         ["auth", "authorization", "bearer", "hmac", "jwt", "sig", "signature", "token"];
     let name = last_name(field);
     MARKS.iter().any(|mark| name.ends_with(mark)) || name.contains("signature")
 }
 
-/// True for a header that the program seems to set itself, and that is no credential. Those of its client library change with
-/// the version that is installed.
-pub(super) fn is_own_header(field: &str, value: &str, depends_on_record: bool) -> bool {
+/// True for a field whose value must not be saved.
+pub(super) fn is_secret(field: &str) -> bool {
     const CREDENTIALS: [&str; 9] =
         ["auth", "cookie", "cred", "key", "pass", "pwd", "secret", "session", "token"];
-    let Some(name) = field.strip_prefix(Field::HEADERS).map(str::to_lowercase) else {
-        return false;
-    };
+    is_signature(field)
+        || (field.starts_with(Field::HEADERS)
+            && CREDENTIALS.iter().any(|mark| last_name(field).contains(mark)))
+}
+
+/// True for a constant header that the program seems to set itself. Those of its client library change with its version.
+pub(super) fn is_own_header(field: &str, value: &str) -> bool {
     let is_plain = (value.len() <= 16 && value.chars().all(char::is_alphabetic))
         || value.parse::<u8>().is_ok();
-    let is_constant =
-        name.starts_with(".x-") && is_plain && !CREDENTIALS.iter().any(|mark| name.contains(mark));
-    !is_signature(field) && (depends_on_record || is_constant)
+    field.starts_with("headers.x-") && is_plain && !is_secret(field)
 }
 
 /// True for a request for an access token (RFC 6749, section 3.2).
@@ -192,8 +192,8 @@ pub(super) fn rejection(
         let names: BTreeSet<_> = required.iter().map(|cause| &*cause.output).collect();
         return Some(format!(
             "it may have rejected every record, because all that they cause is at {}. Give it records that it accepts \
-             (`value`, or `retrial check --value`). If that is its work, say so in `require`, or with \
-             `retrial check --output '{}=at-least-once'`",
+             (`value`, or `retrial check --records`). If that is its work, say so in `require`, or with \
+             `retrial check --expect '{}=at-least-once'`",
             Vec::from_iter(names.iter().copied()).join(" and "),
             names.first()?
         ));

@@ -13,27 +13,37 @@
 //! | `splits` | the fields by which the records of another service may differ in kind |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
 //! | `templates` | generalises the outputs of a sample's records |
-//! | `additions` | the masks and alternatives that only a trial with faults shows |
+//! | `variables` | the generated ids that several outputs share |
+//! | `intermediate` | the values that entries pass through |
+//! | `mirrors` | the hosts among which a program chooses |
 
 mod aborts;
-mod additions;
 mod hints;
 mod ids;
+mod intermediate;
 mod merged;
+mod mirrors;
 mod outputs;
 mod splits;
 mod templates;
+mod variables;
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use indexmap::IndexMap;
 use retrial_history::{Breach, Medium};
-use retrial_plan::{CausedOutput, ContractPlan, Level, Plan, matches_masked, matches_pattern};
+use retrial_plan::{
+    CausedOutput, ContractPlan, Level, Plan, Untested, matches_masked, matches_pattern,
+};
 
-use self::outputs::{IS_NOT_GENERATED, Obstacle, Runs};
+use self::outputs::{IS_NOT_GENERATED, Obstacle, Proposed, Runs};
 pub(crate) use self::{
-    additions::{Additions, mask_line},
+    hints::{FAILURES, is_failure},
     ids::ids_line,
+    outputs::shuffled_lists,
 };
 pub use self::{
     hints::{hint, looks_like_work},
@@ -41,9 +51,9 @@ pub use self::{
 };
 use crate::{
     declared::Declared,
-    serial::SerialRun,
+    serial::{Class, SerialRun},
     template::{Known, has_mask, read_value},
-    terms::{Destination, Terms},
+    terms::{Destination, Match, Terms},
 };
 
 /// A proposed contract.
@@ -127,6 +137,8 @@ fn propose_split(
     runs.iter_mut().for_each(|run| run.identify(plan, &contract));
     planted.add_to(&mut contract, runs, &Declared::all(plan, name));
     runs.iter_mut().for_each(|run| run.identify(plan, &contract));
+    mirrors::add(&mut contract, runs);
+    runs.iter_mut().for_each(|run| run.identify(plan, &contract));
     let identified = contract.clone();
     let backlog = std::cell::LazyCell::new(move || {
         let mut run = backlog();
@@ -146,6 +158,7 @@ fn propose_split(
     let has_effects = !effects.unwrap_or_else(|| &plan.callers[name].effect).is_empty();
     let only_line = hints::only_line(&runs[0]).filter(|_| !has_effects);
     let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
+    let mut matches = BTreeMap::new();
     for output in names {
         let is_required = contract.level_of(output).is_some() || only_line == Some(output);
         let hint = hints::of_destination(runs, output).filter(|_| !is_required);
@@ -180,31 +193,16 @@ fn propose_split(
             }
         };
         found.causes.iter_mut().for_each(|cause| keep_masks(cause, &given.causes));
-        let known = contract.clone();
-        contract.background.extend(found.has_background.then(|| output.to_string()));
-        if found.causes.is_empty() {
+        let (before, is_empty) = (contract.causes.len(), found.causes.is_empty());
+        let Some(own) = add(&mut contract, plan, output, found, runs).filter(|_| !is_empty) else {
             continue;
-        }
-        contract.by_final_value.extend(found.by_final_value.then(|| output.to_string()));
-        contract.mask.extend((found.mask != given_mask).then(|| (output.to_string(), found.mask)));
-        contract.causes.append(&mut found.causes);
-        let required = [(output.to_string(), Level::AtLeastOnce)].into();
-        match Destination::fit(
-            output,
-            plan,
-            &ContractPlan { require: required, ..contract.clone() },
-            &runs[0],
-        ) {
-            Ok(matches) => {
-                let new = contract.causes[known.causes.len()..].iter_mut().zip(matches);
-                new.for_each(|(cause, matches)| cause.first = templates::first(cause, &matches));
-            }
-            Err(line) => {
-                contract = known;
-                let why = format!("its outputs are too irregular for a contract ({line})");
-                contract.untested.insert(output.to_string(), why);
-                continue;
-            }
+        };
+        matches.extend((before..).zip(own).filter(|_| hint.is_none() && !is_printed));
+        if is_printed {
+            contract
+                .waive
+                .entry(Untested::Unexpected(output).to_string())
+                .or_insert("a log".into());
         }
         match hint {
             Some(hint) => _ = contract.ask.insert(output.to_string(), hint.to_owned()),
@@ -212,6 +210,10 @@ fn propose_split(
             None => _ = contract.require.insert(output.to_string(), Level::AtLeastOnce),
         }
     }
+    matches.retain(|cause, _| !contract.by_final_value.contains(&contract.causes[*cause].output));
+    variables::add(&mut contract.causes, &matches);
+    // Its owner may have replaced a variable with a mask.
+    contract.causes.iter_mut().for_each(|cause| keep_masks(cause, &given.causes));
     // A sample's outputs stay in the order of their names, which no timing changes.
     contract.causes.sort_by_key(|cause| {
         (cause.sample.is_none(), cause.sample.as_ref().map(|it| (it.len(), it.clone())))
@@ -219,6 +221,46 @@ fn propose_split(
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
+}
+
+/// Adds what is proposed for an output, and returns the matches of each new cause. If the first run does not keep that, the output
+/// is noted as untested instead.
+fn add(
+    contract: &mut ContractPlan,
+    plan: &Plan,
+    output: &Arc<str>,
+    found: Proposed,
+    runs: &[SerialRun; 2],
+) -> Option<Vec<Vec<Match>>> {
+    let (mut new, name) = (contract.clone(), output.to_string());
+    new.background.extend(found.has_background.then(|| name.clone()));
+    if !found.causes.is_empty() {
+        new.by_final_value.extend(found.by_final_value.then(|| name.clone()));
+        new.mask
+            .extend((found.mask != contract.mask_of(output)).then(|| (name.clone(), found.mask)));
+    }
+    new.causes.extend(found.causes);
+    let required =
+        ContractPlan { require: [(name.clone(), Level::AtLeastOnce)].into(), ..new.clone() };
+    let fitted = Destination::fit(output, plan, &required, &runs[0]).map_err(|line| {
+        contract
+            .untested
+            .insert(name.clone(), format!("its outputs are too irregular for a contract ({line})"))
+    });
+    let (destination, matches) = fitted.ok()?;
+    for (cause, matches) in new.causes[contract.causes.len()..].iter_mut().zip(&matches) {
+        if matches
+            .first()
+            .is_some_and(|first| matches!(runs[0].classes[first.work], Class::Generated(..)))
+        {
+            cause.first = templates::first(cause, &matches[0]);
+        }
+    }
+    let values = intermediate::values(&destination, runs);
+    let is_compared = !(destination.has_background && destination.templates.is_empty());
+    new.intermediate.extend((is_compared && !values.is_empty()).then_some((name, values)));
+    *contract = new;
+    Some(matches)
 }
 
 /// Returns a caller's waivers for the outputs that have no id of a request, and that only one group writes. The caller could
@@ -264,4 +306,9 @@ fn keep_masks(new: &mut CausedOutput, outdated: &[CausedOutput]) {
             value.clone_from(mask);
         }
     }
+}
+
+/// Returns the line of a contract that adds these fields to the mask of an output.
+pub(crate) fn mask_line(output: &str, mask: &[String], added: &[String]) -> String {
+    format!("mask.{output:?} = {:?}", [mask, added].concat())
 }

@@ -6,15 +6,15 @@ use retrial_history::{Change, Field};
 use retrial_plan::{CausedOutput, ContractPlan};
 
 use super::{
-    hints::{LOG, LOOKUP},
+    hints::{LOG, LOOKUP, is_own_header},
     templates::{Example, templates},
 };
 use crate::{
-    ids::{Work, has_digit},
-    items::{Fields, MASKED, fields},
+    ids::{Work, has_digit, is_time, is_unmistakable},
+    items::{Fields, Layout, MASKED, ORDER_OF, columns, is_masked, without_indices},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun},
-    template::{Known, bare_words, is_null, map_words, read, words},
+    template::{Known, generalise, is_null, map_words, read, skeleton, words},
 };
 
 const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing. Put {uuid} or {id} into a field of the records that reaches it";
@@ -64,30 +64,37 @@ impl Runs<'_> {
             return Ok(Proposed { has_background: true, mask, ..Proposed::default() });
         }
         let by_final_value = self.runs.iter().all(|run| has_shared_entry(run, self.name));
-        let all = self.runs.each_ref().map(|run| run.observe(self.name, by_final_value, &mask));
+        let layout = self.layout(mask.clone(), by_final_value);
+        let all = self.runs.each_ref().map(|run| run.observe(self.name, &layout));
         let mut proposed = Proposed { by_final_value, mask, ..Proposed::default() };
         let mut pairs =
             if by_final_value { self.pair_entries(&all)? } else { self.pair_named(&all)? };
         if !by_final_value && all.iter().flatten().any(|output| !output.is_named()) {
-            match self.pair_unnamed(&all, !pairs.is_empty()) {
+            match self.pair_unnamed(&all, &layout, !pairs.is_empty()) {
                 Ok(Some(unnamed)) => pairs.extend(unnamed),
                 // A request that changes nothing, and has no id, carries no work of a record.
                 Err(obstacle) if self.hint != Some(LOOKUP) => return Err(obstacle),
                 _ => proposed.has_background = true,
             }
         }
+        let shuffled = pairs.iter().flat_map(|(one, other, _)| {
+            other.map(|other| shuffled_lists(&one.item.fields, &other.item.fields))
+        });
+        if let Some(order) = shuffled.flatten().find(|order| !proposed.mask.contains(order)) {
+            return self.propose([proposed.mask, vec![order]].concat());
+        }
         let mut unstable = BTreeSet::new();
         let mut examples: Vec<_> =
             pairs.iter().map(|pair| self.example(pair, &all, &mut unstable)).collect();
-        self.mask_batches(&mut examples, &proposed.mask);
+        self.mask_batches(&mut examples, &layout, &mut unstable);
         if !by_final_value {
             self.share_masks(&mut examples);
         }
-        for example in &mut examples {
-            example.masked.retain(|name, _| !unstable.contains(name));
-            example.fields.retain(|name, _| !unstable.contains(name));
-        }
         proposed.mask.extend(unstable);
+        for example in &mut examples {
+            example.masked.retain(|name, _| !is_masked(&proposed.mask, name));
+            example.fields.retain(|name, _| !is_masked(&proposed.mask, name));
+        }
         if by_final_value && self.depends_on_order(&examples) {
             return Err(DEPENDS_ON_ORDER.into());
         }
@@ -97,6 +104,62 @@ impl Runs<'_> {
             return Err(Obstacle::NotGenerated);
         }
         Ok(proposed)
+    }
+
+    fn layout(&self, mask: Vec<String>, is_whole: bool) -> Layout {
+        let writes = self.runs.iter().flat_map(|run| run.ledger.writes_to(self.name));
+        let mut layout = Layout::new(mask, is_whole, writes);
+        layout.constants.retain(|name, (value, _)| {
+            !is_own_header(name, value) && self.runs[0].ledger.ids.find(value).is_empty()
+        });
+        layout.lists = Some(if is_whole { BTreeSet::new() } else { self.lists() });
+        layout.singles = self.runs[0].has_only_batches(self.name, &layout).then(Vec::new);
+        layout
+    }
+
+    /// Returns the lists that are no batches. The output of one record has several elements in them or an id outside of them, and
+    /// they never have the ids of two records, not even with a backlog.
+    fn lists(&self) -> BTreeSet<String> {
+        // For each list, whether it looks like a part of one output, and the most records in it.
+        let survey = |run: &SerialRun, all: &mut BTreeMap<String, (bool, usize)>| {
+            for write in run.ledger.writes_to(self.name) {
+                let fields = &write.output.content.fields;
+                if !fields.iter().any(|field| field.name.contains('[')) {
+                    continue;
+                }
+                let named = Vec::from_iter(
+                    fields.iter().map(|field| (field, run.ledger.ids.find_in(field))),
+                );
+                let lists = fields.iter().flat_map(|field| {
+                    field.name.match_indices('[').map(|(at, _)| &field.name[..=at])
+                });
+                for list in BTreeSet::from_iter(lists)
+                    .into_iter()
+                    .filter(|_| named.iter().any(|(_, works)| !works.is_empty()))
+                {
+                    let (inside, outside): (Vec<_>, Vec<_>) =
+                        named.iter().partition(|(field, _)| field.name.starts_with(list));
+                    let (is_part, most) = all.entry(without_indices(list)).or_default();
+                    *is_part |=
+                        inside.iter().any(|(field, _)| !field.name[list.len()..].starts_with('0'))
+                            || outside
+                                .iter()
+                                .any(|(field, works)| !works.is_empty() && !field.is_incidental);
+                    *most = BTreeSet::from_iter(inside.iter().flat_map(|(_, works)| works))
+                        .len()
+                        .max(*most);
+                }
+            }
+        };
+        let mut all = BTreeMap::new();
+        self.runs.iter().for_each(|run| survey(run, &mut all));
+        if all.values().any(|list| *list == (true, 1)) {
+            survey((self.backlog)(), &mut all);
+        }
+        all.into_iter()
+            .filter(|(_, (is_part, most))| *is_part && *most < 2)
+            .map(|(list, _)| list)
+            .collect()
     }
 
     /// True if a timer keeps setting each entry to one value, as in a service registry. The backlog run must have set as many
@@ -167,6 +230,7 @@ impl Runs<'_> {
     fn pair_unnamed<'o>(
         &self,
         all: &'o [Vec<Observed<'o>>; 2],
+        layout: &Layout,
         has_ids: bool,
     ) -> Result<Option<Pairs<'o>>, Obstacle> {
         let [one, other] = all
@@ -199,13 +263,17 @@ impl Runs<'_> {
             false => pair(one, other, false),
         };
         // They may be one for each poll rather than one for each record.
-        let mut in_backlog = (self.backlog)().observe(self.name, false, &[]);
+        let mut in_backlog = (self.backlog)().observe(self.name, layout);
         for (output, other, _) in &pairs {
-            let expected = masked(&output.item.fields, other.map(|other| &other.item.fields));
+            let is_compared = |name: &String| {
+                output.item.fields.contains_key(name) && !output.item.incidental.contains(name)
+            };
+            let mut expected = masked(&output.item.fields, other.map(|other| &other.item.fields));
+            expected.retain(|name, _| is_compared(name));
             let expected = expected.into_iter().collect();
             let is_equal = |found: &Observed<'_>| {
                 let mut fields = found.item.fields.clone();
-                fields.retain(|name, _| output.item.fields.contains_key(name));
+                fields.retain(|name, _| is_compared(name));
                 !found.is_named() && read(&expected, &fields, Known::default()).is_some()
             };
             in_backlog.swap_remove(in_backlog.iter().position(is_equal).ok_or(HAS_NO_ID)?);
@@ -261,7 +329,7 @@ impl Runs<'_> {
     }
 
     /// Masks what differs from the counterpart. Adds the fields that are null or absent in only one run to `unstable`, and
-    /// the headers that differ.
+    /// the headers that differ, other than an idempotency key.
     fn example<'o>(
         &self,
         &(output, other, follows_record): &(&'o Observed<'o>, Option<&'o Observed<'o>>, bool),
@@ -274,9 +342,6 @@ impl Runs<'_> {
         };
         let own =
             output.entry.as_ref().and_then(|_| all[0].iter().rfind(is_last)).unwrap_or(output);
-        let other = other.filter(|other| {
-            other.item.named.len() < 2 && own.item.named.len() < 2 || output.entry.is_some()
-        });
         let mut marks = masked(&own.item.fields, other.map(|other| &other.item.fields));
         if let Some(other) = other {
             let (ours, theirs) = (&own.item, &other.item);
@@ -289,26 +354,34 @@ impl Runs<'_> {
                 ours.fields.keys().chain(theirs.fields.keys()).filter(is_unstable).cloned(),
             );
             let headers = ours
-                .headers
+                .incidental
                 .iter()
-                .filter(|(name, value)| theirs.headers.get(*name) != Some(value));
+                .filter(|name| name.starts_with(Field::HEADERS) && !name.contains("idempoten"));
             unstable.extend(
-                headers
-                    .filter(|_| output.is_named() && theirs.is_alone)
-                    .map(|(name, _)| name.clone()),
+                headers.filter(|name| ours.fields.get(*name) != theirs.fields.get(*name)).cloned(),
             );
         }
         // An earlier value of an entry is masked where its last one is.
         let masked = output.item.fields.iter().map(|(name, value)| {
-            let (mark, count) = (marks.remove(name).unwrap_or_default(), words(value).len());
+            let mark = marks.remove(name).unwrap_or_default();
             let value = match words(&mark) {
                 marks if !marks.contains(&MASKED) || is_null(value) => value.clone(),
-                marks if marks.len() != count => MASKED.to_owned(),
+                _ if skeleton(&mark) != skeleton(value) => MASKED.to_owned(),
                 marks => map_words(value, |at, word| {
                     if marks[at] == MASKED { MASKED } else { word }.to_owned()
                 }),
             };
-            (name.clone(), value)
+            // A serial key or the number of a file depends on restarts and on batches, even if both runs agree on it.
+            let is_chosen =
+                output.item.incidental.contains(name) && !name.starts_with(Field::HEADERS);
+            let input = || self.runs[0].ledger.inputs[output.work].slots().values();
+            let is_copied = |word: &str| {
+                input().any(|own| is_unmistakable(own) && !is_time(own) && word.contains(own))
+            };
+            let mask = |_, word: &str| {
+                if has_digit(word) && !is_copied(word) { MASKED } else { word }.to_owned()
+            };
+            (name.clone(), if is_chosen { map_words(&value, mask) } else { value })
         });
         Example {
             masked: masked.collect(),
@@ -347,7 +420,12 @@ impl Runs<'_> {
     }
 
     /// Masks the numbers that describe a batch, such as its size. A run with a backlog shows which those are.
-    fn mask_batches(&self, examples: &mut [Example<'_>], mask: &[String]) {
+    fn mask_batches(
+        &self,
+        examples: &mut [Example<'_>],
+        layout: &Layout,
+        unstable: &mut BTreeSet<String>,
+    ) {
         let may_describe_batch = |example: &Example<'_>| {
             let item = &example.observed.item;
             let mut fields = example
@@ -366,30 +444,38 @@ impl Runs<'_> {
             return;
         }
         let backlog = (self.backlog)();
-        let batches = backlog.observe(self.name, false, mask);
+        let mut layout = layout.clone();
+        let by_sample = BTreeMap::from_iter(
+            examples.iter().map(|example| (&self.runs[0].samples[example.observed.work], example)),
+        );
+        if let Some(singles) = &mut layout.singles {
+            singles.extend(by_sample.values().map(|example| {
+                let input = self.runs[0].ledger.inputs[example.observed.work].slots();
+                example
+                    .masked
+                    .iter()
+                    .map(|(name, value)| (name.clone(), generalise(value, input)))
+                    .collect()
+            }));
+        }
+        let batches = backlog.observe(self.name, &layout);
         for example in examples.iter_mut().filter(|example| example.observed.is_named()) {
-            let (item, class) =
-                (&example.observed.item, &self.runs[0].classes[example.observed.work]);
-            let same = batches
-                .iter()
-                .filter(|batch| batch.is_named() && backlog.classes[batch.work] == *class);
+            let class = &self.runs[0].classes[example.observed.work];
+            let same = batches.iter().filter(|batch| {
+                batch.is_named() && !batch.item.is_alone && backlog.classes[batch.work] == *class
+            });
             let Some(batch) = same.max_by_key(|batch| similarity(example.observed, batch)) else {
                 continue;
             };
-            let present: BTreeSet<_> = bare_words(batch.item.fields.values()).collect();
-            for (name, value) in &mut example.masked {
-                if batch.item.named.len() > 1 {
-                    let is_absent = |word: &str| {
-                        !bare_words([&word.to_owned()]).all(|word| present.contains(word))
-                    };
-                    *value = map_words(value, |_, word| {
-                        if is_absent(word) { MASKED } else { word }.to_owned()
-                    });
-                } else if item.envelope.contains(name)
-                    && !batch.item.is_alone
-                    && batch.item.fields.get(name) != item.fields.get(name)
-                {
-                    *value = MASKED.to_owned();
+            let batch = &batch.item;
+            let new = batch.envelope.iter().filter(|name| {
+                batch.fields.contains_key(*name) && !example.fields.contains_key(*name)
+            });
+            unstable.extend(new.map(|name| without_indices(name)));
+            for (name, value) in masked(&example.masked, Some(&batch.fields)) {
+                let is_text = !backlog.ledger.ids.find(&example.fields[&name]).is_empty();
+                if batch.envelope.contains(&name) || batch.named.len() > 1 || is_text {
+                    example.masked.insert(name, value);
                 }
             }
         }
@@ -410,7 +496,11 @@ impl Runs<'_> {
             };
             versions.len() > 1
                 && versions.iter().all(|version| version.masked == versions[0].masked)
-                && versions[0].masked.iter().any(|(name, value)| value == MASKED && is_copied(name))
+                && versions[0].masked.iter().any(|(name, value)| {
+                    value == MASKED
+                        && !versions[0].observed.item.incidental.contains(name)
+                        && is_copied(name)
+                })
         })
     }
 }
@@ -418,13 +508,11 @@ impl Runs<'_> {
 /// Returns the fields with `{*}` for each word that is another in the counterpart.
 fn masked(fields: &Fields, other: Option<&Fields>) -> Fields {
     let masked = fields.iter().map(|(name, value)| {
-        let value = match other.map(|other| other.get(name).map(|other| words(other))) {
+        let value = match other.map(|other| other.get(name)) {
             None => value.clone(),
-            Some(Some(others)) if others == words(value) => value.clone(),
-            // The elements of a list are sorted, so a masked one has no place.
-            Some(Some(others))
-                if others.len() == words(value).len() && !value.contains(crate::items::LIST) =>
-            {
+            Some(Some(other)) if other == value => value.clone(),
+            Some(Some(other)) if skeleton(other) == skeleton(value) => {
+                let others = words(other);
                 map_words(value, |at, word| {
                     if others[at] == word { word } else { MASKED }.to_owned()
                 })
@@ -434,6 +522,25 @@ fn masked(fields: &Fields, other: Option<&Fields>) -> Fields {
         (name.clone(), value)
     });
     masked.collect()
+}
+
+/// Returns the entries of a mask for the lists that have the same values in another order.
+pub(crate) fn shuffled_lists(one: &Fields, other: &Fields) -> BTreeSet<String> {
+    let lists =
+        one.keys().filter_map(|name| Some((without_indices(name), name.rsplit_once('[')?.0)));
+    let shuffled = BTreeMap::from_iter(lists).into_iter().filter(|(path, _)| {
+        let mut both = [one, other].map(|fields| columns(fields).remove(path).unwrap_or_default());
+        let differs = both[0] != both[1];
+        both.iter_mut().for_each(|values| values.sort_unstable());
+        differs && both[0] == both[1]
+    });
+    shuffled.map(|(_, list)| format!("{ORDER_OF}{}", without_indices(list))).collect()
+}
+
+/// Returns the fields that are not incidental.
+fn own_fields(write: &Write) -> Fields {
+    let own = write.output.content.fields.iter().filter(|field| !field.is_incidental);
+    own.map(|field| (field.name.to_string(), field.value.to_string())).collect()
 }
 
 /// Returns the number of words that are equal in both.
@@ -499,7 +606,7 @@ fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
 /// True if each entry is set to one value without an id, both before the last input and long after it.
 fn is_repeated_by_timer(run: &SerialRun, name: &str) -> bool {
     let [_, last, end] = run.times;
-    let value = |write: &Write| fields(write.output.content.fields.iter());
+    let value = |write: &Write| own_fields(write);
     let entries = run.ledger.entries(name);
     !entries.is_empty()
         && entries.iter().all(|writes| {
@@ -522,7 +629,7 @@ fn is_periodic(run: &SerialRun, name: &str) -> bool {
         .writes_to(name)
         .filter(|write| run.ledger.named_in(&write.output.content).is_empty());
     let (times, contents): (Vec<u64>, Vec<_>) =
-        writes.map(|write| (write.at, fields(write.output.content.fields.iter()))).unzip();
+        writes.map(|write| (write.at, own_fields(write))).unzip();
     let count =
         |from: u64, to: u64| times.iter().filter(|at| (from..to).contains(at)).count() as u64;
     // The first third of the idle time may still have work, and a delayed flush is in only one of the others.

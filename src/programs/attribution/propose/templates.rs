@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_plan::CausedOutput;
 
-use super::hints::{is_own_header, is_signature};
+use super::hints::is_secret;
 use crate::{
     ids::{Slots, has_digit},
-    items::{Fields, MASKED},
+    items::{Fields, MASKED, without_indices},
     serial::{Class, Observed, SerialRun},
     template::{
-        Known, MAX_VALUE_BYTES, SERIAL, Template, bare_words, fill, increment, is_null, map_words,
-        number, read, words,
+        Known, MAX_VALUE_BYTES, SERIAL, Template, fill, has_placeholder, increment, is_null,
+        map_words, number, read, skeleton, words,
     },
     terms::Match,
 };
@@ -53,32 +53,28 @@ pub(super) fn templates(
         by_sample.entry((name, example.observed.is_named())).or_default().push(example);
     }
     let mut causes: Vec<CausedOutput> = Vec::new();
-    for ((name, is_named), examples) in by_sample {
+    for ((name, _), examples) in by_sample {
         let all = || {
             examples.iter().flat_map(|example| [&example.fields].into_iter().chain(example.other))
         };
+        let mut counts = BTreeMap::<_, usize>::new();
+        all().flat_map(Fields::keys).for_each(|name| *counts.entry(name).or_default() += 1);
+        let total = all().count();
+        // If the length of a list varies, none of its elements is common.
+        let varying = counts.iter().filter(|(name, count)| **count < total && name.contains('['));
+        let varying = BTreeSet::from_iter(varying.map(|(name, _)| without_indices(name)));
+        counts.retain(|name, count| *count == total && !varying.contains(&without_indices(name)));
         let sample = Sample {
             run,
             is_generated: matches!(run.classes[examples[0].observed.work], Class::Generated(..)),
             has_records: name.is_some(),
-            common: examples[0]
-                .fields
-                .keys()
-                .filter(|name| all().all(|fields| fields.contains_key(*name)))
-                .collect(),
+            common: counts.into_keys().collect(),
         };
         let records = run.samples.iter().filter(|own| Some(*own) == name).count();
-        let batched =
-            is_named && examples.iter().any(|example| example.observed.item.named.len() > 1);
-        let kinds = if batched { vec![examples.clone()] } else { sample.kinds(&examples) };
         let mut own = Vec::new();
-        for kind in kinds {
-            for (members, times) in occurrences(&kind, records, name.is_some() && !batched) {
-                let content = if batched {
-                    sample.of_batches(&members)
-                } else {
-                    sample.content(&members, &kind)
-                };
+        for kind in sample.kinds(&examples) {
+            for (members, times) in occurrences(&kind, records, name.is_some()) {
+                let content = sample.content(&members, &kind);
                 own.push((content.into_iter().collect::<Fields>(), times));
             }
         }
@@ -90,7 +86,6 @@ pub(super) fn templates(
                 sample: name.cloned(),
                 output: output.to_owned(),
                 times: name.map(|_| times).filter(|times| *times != 1),
-                batched,
                 content: same[0].0.clone().into_iter().collect(),
                 first: Template::new(),
             });
@@ -99,18 +94,12 @@ pub(super) fn templates(
     causes
 }
 
-/// Returns [`CausedOutput::first`], given the outputs that match the rest of it.
-pub(super) fn first(cause: &CausedOutput, matches: &[Match]) -> Template {
-    let Some(Match { fields, .. }) = matches.first().filter(|_| cause.sample.is_some()) else {
-        return Template::new();
-    };
-    let listed = fields.iter().filter(|(name, value)| match cause.content.get(*name) {
-        Some(pattern) => pattern.contains(SERIAL) && !is_signature(name),
-        None => is_own_header(
-            name,
-            value,
-            matches.iter().any(|other| other.fields.get(*name) != Some(value)),
-        ),
+/// Returns [`CausedOutput::first`], given the first output that matches the rest of it.
+pub(super) fn first(cause: &CausedOutput, output: &Match) -> Template {
+    let listed = output.fields.iter().filter(|(name, _)| {
+        cause.sample.is_some()
+            && cause.content.get(*name).is_some_and(|pattern| pattern.contains(SERIAL))
+            && !is_secret(name)
     });
     listed.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
@@ -143,8 +132,11 @@ impl Sample<'_> {
     fn key(&self, name: &String) -> String {
         let is_generated = has_digit(name)
             && !(self.common.contains(name) && self.run.ledger.ids.find(name).is_empty());
-        let parts =
-            name.split('.').map(|part| if is_generated && has_digit(part) { "*" } else { part });
+        let parts = name.split('.').map(|part| match part.split_once('[') {
+            _ if !is_generated || !has_digit(part) => part.to_owned(),
+            Some((list, _)) if !has_digit(list) => format!("{list}[*]"),
+            _ => "*".to_owned(),
+        });
         parts.collect::<Vec<_>>().join(".")
     }
 
@@ -208,8 +200,16 @@ impl Sample<'_> {
             let values: Vec<_> =
                 members.iter().map(|example| words(&example.fields[name])).collect();
             let count = values[0].len();
-            let has_places = values.iter().all(|own| own.len() == count)
-                && marks.iter().all(|own| own.len() == count || !own.contains(&MASKED));
+            let form = skeleton(&members[0].fields[name]);
+            let masked = kind
+                .iter()
+                .filter_map(|example| example.masked.get(name))
+                .filter(|value| value.contains(MASKED));
+            let has_places = members
+                .iter()
+                .map(|example| &example.fields[name])
+                .chain(masked)
+                .all(|value| skeleton(value) == form);
             let pattern = has_places.then(|| {
                 map_words(&members[0].fields[name], |at, _| {
                     let column: Vec<_> = values.iter().map(|own| own[at]).collect();
@@ -220,6 +220,11 @@ impl Sample<'_> {
                 })
             });
             let pattern = pattern.filter(|pattern| pattern.len() <= MAX_VALUE_BYTES || is_masked);
+            let is_hidden = members[0].observed.item.incidental.contains(name) && is_secret(name);
+            let is_exact = |pattern: &String| {
+                !is_hidden && members.iter().all(|example| example.fields[name] == *pattern)
+            };
+            let pattern = pattern.filter(|pattern| has_placeholder(pattern) || is_exact(pattern));
             let has_null = members.iter().any(|example| is_null(&example.fields[name]));
             let pattern = pattern.unwrap_or_else(|| whole.to_owned());
             content.insert(
@@ -263,33 +268,6 @@ impl Sample<'_> {
         let mut steps = steps.collect::<Option<BTreeSet<_>>>()?;
         let step = steps.pop_first().filter(|_| steps.is_empty())?;
         Some(format!("{{+{}}}", step as f64 / 1e6))
-    }
-
-    /// Returns the words that every text about several records has for each of them, other than their number.
-    fn of_batches(&self, members: &[&Example<'_>]) -> Template {
-        let present: Vec<BTreeSet<_>> =
-            members.iter().map(|example| bare_words(example.masked.values()).collect()).collect();
-        let first = members[0];
-        let size = first.observed.item.named.len().to_string();
-        let fields = first.masked.iter().filter(|(name, _)| self.common.contains(name)).filter_map(
-            |(name, value)| {
-                let kept = bare_words([value]).filter(|word| *word != size).filter_map(|word| {
-                    let copies =
-                        self.input(first).iter().rev().filter(|(_, own)| word.contains(*own));
-                    let copies =
-                        copies.map(|(slot, own)| word.replace(own, &format!("{{{slot}}}")));
-                    [word.to_owned()].into_iter().chain(copies).find(|pattern| {
-                        members.iter().zip(&present).all(|(example, words)| {
-                            words.contains(&*fill(pattern, self.input(example)))
-                        })
-                    })
-                });
-                let mut seen = BTreeSet::new();
-                let kept: Vec<_> = kept.filter(|word| seen.insert(word.clone())).collect();
-                (!kept.is_empty()).then(|| (name.clone(), kept.join(" ")))
-            },
-        );
-        fields.collect()
     }
 }
 

@@ -169,10 +169,16 @@ fn a_total_may_pass_through_any_number_but_no_other_name() {
 }
 
 #[test]
-fn a_dead_letter_may_rename_its_fields_or_wrap_them() {
+fn the_patch_for_a_dead_letter_that_renames_or_wraps_its_fields_permits_no_other_value() {
     for fields in ["order=order-3 count=3.0 item=lamp", "id=77 text={id:order-3,n:3,sku:lamp}"] {
         let letter = format!("3; fault; dlq {fields}");
-        assert_eq!(judge_with(PERMITS_DLQ, CHARGE, &ALL[..3], &letter), "", "{fields}");
+        let patch = judge_with(PERMITS_DLQ, CHARGE, &ALL[..3], &letter);
+        assert_eq!(judge_with(&patch, CHARGE, &ALL[..3], &letter), "", "{patch}");
+        for wrong in
+            [letter.replace("lamp", "lamps"), letter.replace("=3", "=-3").replace(":3", ":-3")]
+        {
+            assert!(!passes(&judge_with(&patch, CHARGE, &ALL[..3], &wrong)), "{patch}: {wrong}");
+        }
     }
 }
 
@@ -225,4 +231,56 @@ fn a_removal_a_further_entry_and_a_doubled_value_need_a_reason() {
     let doubled = "table/3 id=order-3 sku=lamp amount=50";
     assert!(!passes(&judge(row, ALL, doubled)));
     assert_eq!(judge(row, ALL, &format!("3; {doubled}")), "twice 3");
+}
+
+#[test]
+fn a_generated_id_has_one_value_in_each_attempt() {
+    let pay = |id: u64| format!("POST id=order-3 payment=payment{id};");
+    let book = |id: u64| format!("books id=order-3 for=ref:payment{id};");
+    let program =
+        |record, now| (pay(now) + &book(now)).replace("order-3", &format!("order-{record}"));
+    for (writes, expected) in [
+        (vec![pay(1), book(1)], ""),
+        (vec![pay(1), pay(2), book(2)], "twice 3"),
+        (vec![pay(1), book(2)], "Unexpected"),
+        (vec![pay(1), book(1), pay(2), book(3)], "Unexpected, twice 3"),
+    ] {
+        assert_eq!(
+            judge_with("", program, &ALL[..3], &format!("3; {}", writes.concat())),
+            expected
+        );
+    }
+}
+
+#[test]
+fn each_element_of_a_text_or_a_map_has_the_values_of_its_own_record() {
+    let text: Program =
+        |record, _| format!("POST sql=insert~({},order-{record})~done", 10 + record);
+    let map: Program = |record, _| format!("POST value.order-{record}={}", 10 + record);
+    for (program, batch) in [
+        (text, "sql=insert~(A,order-2),(B,order-3)~done"),
+        (map, "value.order-2=A value.order-3=B"),
+    ] {
+        let verdict = |first, second| {
+            judge(
+                program,
+                &[0, 1],
+                &format!("2; 3; POST {}", batch.replace('A', first).replace('B', second)),
+            )
+        };
+        assert_eq!(
+            [verdict("12", "13"), verdict("13", "12"), verdict("12", "-13")],
+            ["", "lost 2, lost 3", "lost 3"]
+        );
+    }
+}
+
+#[test]
+fn an_element_without_an_id_belongs_to_its_output() {
+    let mail: Program =
+        |record, _| format!("POST blocks[0].text=hello blocks[1].text=order-{record}");
+    assert_eq!(
+        judge(mail, &ALL[..3], "3; POST blocks[0].text=bye blocks[1].text=order-3"),
+        "lost 3"
+    );
 }

@@ -151,12 +151,7 @@ impl Recorded {
 
 fn is_of(trial: &Trial, name: &str, node: &str) -> bool {
     let machine = node.split('+').next().unwrap();
-    node == name
-        || trial
-            .recording
-            .groups
-            .get(name)
-            .is_some_and(|group| group.members.contains(&machine.into()))
+    node == name || trial.plan.group_of(machine).is_some_and(|(group, _)| group == name)
 }
 
 /// A producer or a caller, and a number.

@@ -352,14 +352,12 @@ fn the_fields_of_an_element_stay_together() {
     let transfer: Program = |i, _| {
         format!("POST id=order-{i} lines[0].to=ann lines[0].sum=-5 lines[1].to=bob lines[1].sum=5")
     };
-    assert_eq!(
-        judge(transfer, &[0, 1, 2], &format!("3; {}", lines("to=bob sum=5", "to=ann sum=-5"))),
-        ""
-    );
-    assert_eq!(
-        judge(transfer, &[0, 1, 2], &format!("3; {}", lines("to=bob sum=-5", "to=ann sum=5"))),
-        "lost 3"
-    );
+    let shuffled = format!("3; {}", lines("to=bob sum=5", "to=ann sum=-5"));
+    let patch = judge(transfer, &[0, 1, 2], &shuffled);
+    assert_eq!(patch, r#"mask."POST" = ["order of lines"]"#);
+    assert_eq!(judge_with(&patch, transfer, &[0, 1, 2], &shuffled), "");
+    let swapped = format!("3; {}", lines("to=bob sum=-5", "to=ann sum=5"));
+    assert_eq!(judge_with(&patch, transfer, &[0, 1, 2], &swapped), "lost 3");
 }
 
 #[test]
@@ -397,21 +395,26 @@ fn an_edit_of_a_computed_value_or_of_a_header_is_a_difference() {
     };
     const HEADERS: &str = "!idempotency-key=# !x-tenant=acme !x-api-key=hunter !x-passwd=hunter !x-hmac=#x !accept=gzip";
     let contract = proposal(&plan(""), program(7, "long", HEADERS)).contract;
-    let listed = ["headers.idempotency-key", "headers.x-tenant", "price", "text"];
+    let listed = ["price", "text"];
+    assert!(!format!("{contract:?}").contains("hunter"));
     assert_eq!(Vec::from_iter(contract.causes[0].first.keys()), listed);
     let difference = |factor, text, header| match terms(&contract, program(factor, text, header))
         .setup
         .breach
         .clone()
     {
-        Some(Breach::Differs(lines)) => {
-            lines.concat().replace("changed: POST of the first shop: ", "")
-        }
+        Some(Breach::Differs(lines)) => lines.concat().split_once(" shop: ").unwrap().1.to_owned(),
         _ => String::new(),
     };
-    assert_eq!(difference(7, "long", "!idempotency-key=# !x-tenant=acme !accept=br"), "");
+    assert_eq!(
+        difference(7, "long", "!idempotency-key=# !x-tenant=acme !x-hmac=#x !accept=br"),
+        ""
+    );
     assert_eq!(difference(8, "long", HEADERS), "price is 108 instead of 107");
-    assert_eq!(difference(7, "long", "!x-tenant=acme"), "headers.idempotency-key is missing");
+    assert_eq!(
+        difference(7, "long", "!x-tenant=acme !x-hmac=#x"),
+        "headers.idempotency-key is missing"
+    );
     assert!(difference(7, "lang", HEADERS).starts_with("text is {crc32c:"));
 }
 
@@ -444,10 +447,10 @@ fn an_output_that_looks_like_a_mask_is_compared() {
 
 #[test]
 fn a_counter_of_attempts_is_a_question() {
-    let job: Program = |i, _| format!("jobs/{i} id=order-{i} attempts=1");
+    let job: Program = |i, _| format!("jobs/{i} id=order-{i} tries=1");
     assert_eq!(
-        judge(job, &[0, 1, 2], "3; jobs/3 id=order-3 attempts=2"),
-        r#"mask."jobs" = ["attempts"]"#
+        judge(job, &[0, 1, 2], "3; jobs/3 id=order-3 tries=2"),
+        r#"mask."jobs" = ["tries"]"#
     );
 }
 
@@ -566,7 +569,8 @@ fn an_alternative_counts_only_with_its_content_and_in_the_round_of_a_fault() {
         (PERMITS_DLQ, "fault; dlq id=order-3 n=3", &unexpected("dlq")),
         (PERMITS_DLQ, "fault; dlq id=order-2 n=2 sku=lamp", "lost 3"),
         (PERMITS_DLQ, "fault; dlq/1 id=order-3 n=3 sku=lamp; dlq/1", "lost 3"),
-        (spare, "fault; spare order=order-3", ""),
+        (spare, "fault; spare value.id=order-3 value.state=paid value.at=1", ""),
+        (spare, "fault; spare value.id=order-3 value.state=free value.at=1", &unexpected("spare")),
         (failed, "fault; POST value.id=order-3 value.state=failed", ""),
         (failed, "fault; POST value.id=order-3 value.state=free", "lost 3"),
         ("", "fault; alerts why=timeout id=order-3", &unexpected("alerts")),

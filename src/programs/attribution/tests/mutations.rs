@@ -129,12 +129,27 @@ impl Target<'_> {
         let all = causes.chain(permitted).filter_map(|content| {
             longest_match(content, &field.name).or(longest_match(content, &path(field)))
         });
-        all.map(|(_, pattern)| pattern).collect()
+        let intermediate = self.contract.intermediate.get(name).filter(|_| self.is_overwritten);
+        let intermediate = intermediate.and_then(|values| longest_match(values, &field.name));
+        all.map(|(_, pattern)| pattern)
+            .chain(intermediate.into_iter().flat_map(|(_, patterns)| patterns))
+            .collect()
     }
 
     fn is_masked(&self, field: &Field) -> bool {
+        // Beside the copy of its record, a dead letter may have anything.
+        let permitted = longest_match(&self.contract.permit, &self.output.destination)
+            .filter(|(_, own)| !own.mirror);
+        let is_free = permitted.is_some_and(|(_, own)| {
+            let is_copied =
+                field.name.starts_with(Field::VALUE) && self.output.content.fields.contains(field);
+            field.is_incidental
+                || (own.content.is_empty() && own.instead_of.is_none() && !is_copied)
+        });
         let mut mask = self.contract.mask_of(&self.output.destination).iter();
-        mask.any(|masked| matches_pattern(&format!("*.{masked}"), &format!(".{}", path(field))))
+        is_free
+            || mask
+                .any(|masked| matches_pattern(&format!("*.{masked}"), &format!(".{}", path(field))))
             || self
                 .patterns(field)
                 .iter()
@@ -187,7 +202,7 @@ impl Target<'_> {
                 (fields[at].value, fields[to].value) = (other.value.clone(), leaf.value.clone());
             }
             AddElsewhere if !matches!(original.medium, Medium::Printed | Medium::Query) => {
-                changed.destination = format!("{}-too", original.destination).into();
+                changed.destination = original.destination.replacen(' ', " other-", 1).into();
                 changed.effects.clear();
             }
             // Fields with one name are the parts of one value.
@@ -254,7 +269,10 @@ fn attempt(
     [target, choices @ ..]: [Index; 3],
 ) -> Option<(bool, String)> {
     let target = pick(target, targets.iter())?;
+    let name = &*target.output.destination;
+    let permits_further = target.contract.waive.contains_key(&format!("further writes to {name}"));
     let mut replacements = match mutation {
+        _ if permits_further && (mutation == Add || before.duplicate.is_some()) => return None,
         // One of two equal outputs may go.
         Drop if before.duplicate.is_some() || before.may_have_duplicate => return None,
         Exchange => target.exchange(targets, choices)?,

@@ -333,13 +333,6 @@ fn content(decoder: &mut Decoder, value: &Value, edit: &Edit) -> Content {
     let Some(item @ (words, _)) = &edit.item else {
         for ((name, _), data) in &value.items {
             decoder.bytes(&name.first().map_or(Field::VALUE.into(), field), data);
-            // Ids are searched for in values, and the name of a field may be one.
-            if let Some(name) = name.first().filter(|it| it.iter().any(u8::is_ascii_digit)) {
-                decoder
-                    .incidental(true)
-                    .scalar("field", &String::from_utf8_lossy(name))
-                    .incidental(false);
-            }
         }
         return decoder.finish();
     };

@@ -177,7 +177,7 @@ impl Object {
     /// Returns its write as an output.
     ///
     /// Which batch a record is in differs between trials, and a batch of one looks like a document. So the key and the
-    /// metadata are only searched for ids, and the lines are a list, whose elements are attributed one by one.
+    /// metadata are incidental, and the lines are a list, whose elements are attributed one by one.
     pub fn output(&self, key: &str, mut decoder: Decoder) -> (Change, Content) {
         decoder.incidental(!self.data.is_empty()).scalar("path", key).incidental(true);
         for (name, value) in self.headers.iter().filter(|(name, _)| name.starts_with(METADATA)) {

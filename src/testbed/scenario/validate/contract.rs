@@ -47,6 +47,11 @@ pub(super) fn contract(
                 .help("say why that is acceptable, for whoever reviews the contract");
         }
     }
+    for (name, alternative) in &contract.permit {
+        if alternative.mirror && alternative.instead_of.is_none() {
+            found.add(at.inner("permit").value(name), "`mirror` needs `instead-of`");
+        }
+    }
     for (cause, at) in contract.causes.iter().zip(at.list("causes")) {
         if cause.times.is_some_and(|times| times > MAX_TIMES) {
             found.add(at.value("times"), format!("`times` must be at most {MAX_TIMES}"));

@@ -1,0 +1,116 @@
+//! Finds the generated ids that the outputs of one record have in several places, and makes variables of their masks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use retrial_plan::CausedOutput;
+
+use crate::{
+    ids::{self, Work, is_time},
+    items::MASKED,
+    ledger::last_name,
+    template::{map_words, skeleton, words},
+    terms::Match,
+};
+
+/// The length from which two generated words are not equal by chance.
+const MIN_LENGTH: usize = 8;
+/// The length from which that goes for numbers, which two sequences may both have reached.
+const MIN_DIGITS: usize = 15;
+
+/// A masked word of a template.
+struct Place<'m> {
+    cause: usize,
+    field: String,
+    word: usize,
+    /// The name of its table, if it is in one.
+    table: String,
+    is_incidental: bool,
+    /// What it is for each record.
+    values: BTreeMap<Work, &'m str>,
+}
+
+/// `matches` has the outputs of a serial run, by the index of their cause.
+pub(super) fn add(causes: &mut [CausedOutput], matches: &BTreeMap<usize, Vec<Match>>) {
+    let mut places = Vec::from_iter(
+        matches.iter().flat_map(|(index, matches)| places(*index, &causes[*index], matches)),
+    );
+    // An id comes before the words that contain it, and a serial key before its references.
+    places.sort_by_key(|place| {
+        (place.values.values().next().map(|value| value.len()), !place.is_incidental)
+    });
+    let mut names = BTreeMap::<_, usize>::new();
+    while !places.is_empty() {
+        let id = places.remove(0);
+        let uses = Vec::from_iter(places.extract_if(.., |other| id.within(other).is_some()));
+        if uses.is_empty() {
+            continue;
+        }
+        let name = last_name(&id.field).replace(|character: char| !character.is_alphanumeric(), "");
+        let count = names.entry((causes[id.cause].sample.clone(), name.clone())).or_default();
+        *count += 1;
+        let name = if *count > 1 { format!("{name}{count}") } else { name };
+        for place in uses.iter().chain([&id]) {
+            let (head, tail) = id.within(place).unwrap_or_default();
+            let pattern = &mut causes[place.cause].content[&place.field];
+            *pattern = map_words(pattern, |at, word| {
+                if at == place.word { format!("{head}{{${name}}}{tail}") } else { word.to_owned() }
+            });
+        }
+    }
+}
+
+/// Returns those that are another for each record. The id of a trace may be new in each attempt, and refers to nothing.
+fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [Match]) -> Vec<Place<'m>> {
+    let is_tracing =
+        |field: &str| ["trace", "span", "b3"].iter().any(|mark| last_name(field).contains(mark));
+    let masked = cause.content.iter().filter(|(field, _)| !is_tracing(field)).flat_map(
+        |(field, pattern)| {
+            let all = words(pattern).into_iter().enumerate();
+            all.filter(|(_, word)| *word == MASKED).map(move |(word, _)| (field, pattern, word))
+        },
+    );
+    let places = masked.filter_map(|(field, pattern, word)| {
+        let values = matches.iter().map(|Match { work, item, .. }| {
+            let value =
+                item.fields.get(field).filter(|value| skeleton(value) == skeleton(pattern))?;
+            Some((*work, words(value)[word])).filter(|_| !item.named.is_empty())
+        });
+        let values: BTreeMap<_, _> = values.collect::<Option<_>>()?;
+        let is_incidental = matches.get(1)?.item.incidental.contains(field);
+        (BTreeSet::from_iter(values.values()).len() == matches.len()).then(|| Place {
+            cause: index,
+            field: field.clone(),
+            word,
+            table: last_name(cause.output.split(' ').nth(1).unwrap_or_default()),
+            is_incidental,
+            values,
+        })
+    });
+    places.collect()
+}
+
+impl Place<'_> {
+    /// Returns the text before and after this id in another place, if that refers to it for every record.
+    fn within<'o>(&self, other: &Place<'o>) -> Option<(&'o str, &'o str)> {
+        let is_random = self.values.values().any(|value| {
+            ids::words(value).any(|word| {
+                !is_time(word)
+                    && word.len()
+                        >= if word.contains(char::is_alphabetic) { MIN_LENGTH } else { MIN_DIGITS }
+            })
+        });
+        // All sequences agree in a serial run, so only its name shows what a foreign key refers to.
+        let name = last_name(&other.field);
+        let is_foreign_key = self.is_incidental
+            && !other.is_incidental
+            && name
+                .strip_suffix("id")
+                .is_some_and(|stem| !stem.is_empty() && self.table.trim_end_matches('s') == stem)
+            && self.values == other.values;
+        let around =
+            self.values.iter().map(|(work, value)| other.values.get(work)?.split_once(value));
+        around
+            .reduce(|one, other| one.filter(|_| one == other))?
+            .filter(|_| (is_random || is_foreign_key) && self.values.len() == other.values.len())
+    }
+}
