@@ -1,6 +1,6 @@
 //! Runs a trial, and divides its results among its rounds.
 
-use std::{ops::Range, sync::Arc};
+use std::{cell::OnceCell, ops::Range, sync::Arc};
 
 use retrial_history::{EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, TrialEvent};
 use retrial_host::run_observed;
@@ -11,12 +11,13 @@ use retrial_trial::ActKind;
 use retrial_types::SortedSet;
 use retrial_verdicts::{Trial, TrialEnd, Verdict, Violation};
 
-use crate::claims::{Judge, Judgement, Symptom, deviation};
+use crate::claims::{Judgement, Symptom, deviation};
 use crate::outputs::{Remarks, is_surprising, remarks};
 use crate::points::{Point, activities, points, successions};
 use crate::rounds::{END, Round, fault_id, plan_of, round_id};
 use crate::space::{Fault, Load};
 use crate::stage::Stage;
+use crate::verdicts::RoundVerdicts;
 
 /// Each round that a test has judged, whatever has become of it.
 #[cfg(test)]
@@ -174,8 +175,7 @@ impl Attempt {
             let is_total = deviation(trial, violation).is_some();
             if is_total { starts.len() - 1 } else { round_at(&starts, last) }
         };
-        let (judge, actions) =
-            (Judge::new(&self.stage.claims, self.stage.accepts_findings, trial), activities(trial));
+        let (stage, model, actions) = (&*self.stage, &OnceCell::new(), activities(trial));
         let asked = trial.history.events.iter().filter_map(|event| {
             let ProgramEvent::Asked(question) = event.kind.program()? else { return None };
             let cause = trial.history.causes(event.id).next().map_or(event.id, |cause| cause.id);
@@ -196,9 +196,10 @@ impl Attempt {
             let at = trial.history.events.get(starts[index].0 as usize).map(|it| it.at / 1_000_000_000);
             tracing::debug!(at, has_fired, faults = ?attempt.round().faults.iter().map(ToString::to_string).collect::<Vec<_>>(), "round");
             let questions: Vec<_> = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it)).collect();
+            let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, start: starts[index], is_last, tolerated };
             Tried {
                 // Violations after a bug are its consequences.
-                judgements: if is_bug { Vec::new() } else { judge.round(&is_own, &questions, is_last, tolerated, starts[index]) },
+                judgements: if is_bug { Vec::new() } else { verdicts.judgements() },
                 questions,
                 sends: if is_last { sends(trial) } else { SortedSet::new() },
                 later: self.rounds[index + usize::from(has_begun)..starts.len()].to_vec(),

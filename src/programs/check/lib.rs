@@ -14,7 +14,7 @@
 //! | `contracts`, `questions` | gets the contracts, and collects what their owner has to decide |
 //! | `stage`, `reference`, `points` | the plan without faults, its trial, and the kinds of action in it |
 //! | `planning`, `rounds` | generates rounds, and packs them into trials |
-//! | `attempt`, `search` | runs one trial and divides its results; runs all of them |
+//! | `attempt`, `verdicts`, `search` | runs one trial, and assigns its verdicts to its rounds; runs all of them |
 //! | `ledger` | keeps the result of every round |
 //! | `reduce` | makes a finding minimal, and measures its failure rate |
 //! | `outcome`, `accept`, `coverage` | groups the results, and sets the known findings apart |
@@ -51,6 +51,7 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 mod topology;
+mod verdicts;
 
 pub use claims::Semantics;
 pub use contracts::propose;

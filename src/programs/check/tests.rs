@@ -5,20 +5,21 @@ use std::{ops::ControlFlow, sync::Arc};
 use proptest::{prelude::*, sample::select};
 use retrial_harness::report::{Conclusion, Severity, Status, Symptom};
 use retrial_history::EventId;
-use retrial_plan::Plan;
+use retrial_plan::{Cause, Plan};
 use retrial_report::{Charset, Layout};
 use retrial_scenario::{Scenario, to_toml};
 use retrial_search::Shard;
 use retrial_trial::run_trial;
+use retrial_verdicts::{Trial, Verdict};
 
 use crate::accept::Occurrence;
 use crate::attempt::{Attempt, JUDGED};
-use crate::claims::Judge;
 use crate::planning::singles;
 use crate::points::Point;
 use crate::reference::Reference;
 use crate::rounds::{packs, plan_of};
 use crate::stage::{Serial, Stage, base_plan, paced};
+use crate::verdicts::RoundVerdicts;
 use crate::{Fault, Options, Outcome, Progress, Semantics, check};
 
 const COMMITS_LAST: &str = r#"app.loop = ["poll", "process", "commit"]
@@ -168,18 +169,71 @@ proptest! {
     }
 }
 
+/// Returns the trial of the first finding under SIGKILL.
+fn killed(plan: &Plan) -> (Arc<Stage>, Trial) {
+    let outcome = checked(plan, &Options { pairs: 0, ..only(&[Fault::Kill]) });
+    let Attempt { stage, rounds, seed } = &outcome.findings[0].attempt;
+    (Arc::clone(stage), run_trial(&Arc::new(plan_of(stage, rounds, false)), None, *seed))
+}
+
+fn index_of(stage: &Stage, symptom: Symptom) -> usize {
+    stage.claims.iter().position(|claim| claim.symptom == symptom).unwrap()
+}
+
+/// Returns the result of each claim in a round that has all violations of a trial.
+fn statuses(stage: &Stage, trial: &Trial, tolerated: Option<Symptom>, start: u32) -> Vec<Status> {
+    let round = RoundVerdicts {
+        stage,
+        trial,
+        model: &Default::default(),
+        is_own: &|_| true,
+        questions: &[],
+        start: EventId(start),
+        is_last: true,
+        tolerated,
+    };
+    round.judgements().iter().map(|judgement| judgement.status()).collect()
+}
+
 #[test]
 fn a_round_tolerates_no_duplicate_from_before_its_start() {
-    let outcome = checked(&plan(COMMITS_LAST), &Options { pairs: 0, ..only(&[Fault::Kill]) });
-    let finding = &outcome.findings[0];
-    let Attempt { stage, rounds, seed } = &finding.attempt;
-    let trial = run_trial(&Arc::new(plan_of(stage, rounds, false)), None, *seed);
-    let judge = Judge::new(&stage.claims, false, &trial);
-    let status = |start| {
-        let all = judge.round(&|_| true, &[], true, Some(Symptom::RepeatedInput), EventId(start));
-        all[finding.claim.unwrap()].status()
-    };
+    let (stage, trial) = killed(&plan(COMMITS_LAST));
+    let claim = index_of(&stage, Symptom::Duplicate);
+    let status = |start| statuses(&stage, &trial, Some(Symptom::RepeatedInput), start)[claim];
     assert_eq!([0, u32::MAX].map(status), [Status::NotChecked, Status::Violated]);
+}
+
+#[test]
+fn no_cause_changes_a_verdict() {
+    let (stage, mut trial) = killed(&commits_first());
+    let [loss, stall] = [Symptom::Loss, Symptom::Stall].map(|symptom| index_of(&stage, symptom));
+    for cause in [Cause::Unexplained, Cause::ProgramFailed, Cause::OutputDiffers] {
+        // Beside the loss, the group gets lag and work that waits.
+        let results = &mut trial.expectation_results;
+        let Some(Verdict::Violated { violations, .. }) = &mut results[loss].verdict else {
+            panic!("{}", results[loss].actual)
+        };
+        violations.insert(0, violations[0].clone());
+        violations[0].records.clear();
+        violations.iter_mut().for_each(|violation| violation.cause = cause);
+        (results[stall].met, results[stall].verdict) = (false, results[loss].verdict.clone());
+        assert_eq!(statuses(&stage, &trial, Some(Symptom::Blocked), 0)[loss], Status::Violated);
+    }
+}
+
+#[test]
+fn lag_with_work_of_unknown_fate_does_not_hold() {
+    let (stage, mut trial) = killed(&commits_first());
+    let [loss, stall] = [Symptom::Loss, Symptom::Stall].map(|symptom| index_of(&stage, symptom));
+    let results = &mut trial.expectation_results;
+    (results[stall].met, results[stall].verdict) = (false, results[loss].verdict.clone());
+    // No round has the question, so no answer would settle it.
+    for is_asked in [false, true] {
+        let unknown = Verdict::Unknown { reason: "hidden".into(), is_open: true, is_asked };
+        trial.expectation_results[loss].verdict = Some(unknown);
+        let all = statuses(&stage, &trial, None, 0);
+        assert_eq!([all[loss], all[stall]], [Status::Unknown; 2]);
+    }
 }
 
 #[test]
@@ -357,7 +411,7 @@ fn a_finding_that_stands_for_several_causes_names_the_others() {
     let mut outcome = checked(&plan(COMMITS_LAST), &Options { pairs: 0, ..only(&[Fault::Kill]) });
     assert!(!text(&outcome).contains("in other rounds"), "{}", text(&outcome));
     let mut other = outcome.findings[0].clone();
-    other.causes.insert(retrial_plan::Cause::RetryDuplicate);
+    other.causes.insert(Cause::RetryDuplicate);
     outcome.add_finding(other);
     let text = text(&outcome);
     assert!(text.contains(". Causes in other rounds: retry-duplicate.\n"), "{text}");
