@@ -175,12 +175,20 @@ fn a_violation_in_the_warm_up_outlasts_the_fall_back_to_other_input() {
 #[test]
 #[ignore = "needs Python"]
 fn further_input_does_not_overwrite_a_loss_in_the_warm_up() {
-    let project = Project::new(&[("main.py", include_str!("fixtures/programs/keyed_warm_up.py"))]);
+    let program = include_str!("fixtures/programs/keyed_warm_up.py");
     let input = ["--set=producers.input.every=500ms", r#"--set=producers.input.key="k{i%7}""#];
     let flags =
         ["--set=groups.billing.members=1", "--only=leader-move", "--pairs=0", "--fail-fast"];
-    let report = project.check(1, &[&input[..], &flags].concat());
-    assert_has(&report, &["✗ billing loses work (total-differs) under no fault at all"]);
+    let commit = "consumer.commit(asynchronous=False)";
+    for (replacement, finding) in [
+        (commit, "✗ billing loses work (total-differs) under no fault at all"),
+        ("pass", "✗ billing loses work (total-differs) under no fault at all"),
+        // With commits that lag, the write may as well be waiting.
+        (&format!("if count == 1 or count > 30: {commit}"), "✗ billing stalls"),
+    ] {
+        let project = Project::new(&[("main.py", &program.replace(commit, replacement))]);
+        assert_has(&project.check(1, &[&input[..], &flags].concat()), &[finding]);
+    }
 }
 
 #[test]

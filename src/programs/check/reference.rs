@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use retrial_history::{ProgramEvent, Standing, TrialEvent};
+use retrial_history::{Deviation, ProgramEvent, Standing, TrialEvent};
 use retrial_host::run_observed;
+use retrial_model::machine_of;
 use retrial_plan::{EventName, Plan};
 use retrial_search::Find;
 use retrial_types::SortedMap;
@@ -188,23 +189,42 @@ fn withdraw_waiting(
         return withdrawn;
     }
     let results = attempt.stage.claims.iter().zip(&trial.expectation_results);
-    for ((claim, result), judgement) in results.zip(&mut warm_up.judgements) {
+    for (claim, judgement) in attempt.stage.claims.iter().zip(&mut warm_up.judgements) {
         let Judgement::Violated(finds) = judgement else { continue };
-        if has_input
-            && violations(result).iter().any(|found| is_final_value(trial, &claim.of, found))
-        {
-            continue;
-        }
-        let waiting = finds.extract_if(.., |(find, _)| {
-            matches!(claim.symptom_of(&find.anomaly), Loss | Stall | Hang | Uncommitted)
+        // A stall stands for the missing work of a group that has lag.
+        let work = results.clone().filter(|(work, _)| {
+            work.symptom == Loss
+                && (claim.covers(work) || (claim.symptom == Stall && claim.of == work.of))
         });
-        let listed = waiting.filter(|_| has_input && claim.is_required);
-        withdrawn.extend(listed.map(|(find, _)| (claim.title(Some(&find.anomaly)), HELD_BACK)));
-        if finds.is_empty() {
+        let is_lasting = work.flat_map(|(_, result)| violations(result)).any(|found| {
+            (claim.symptom == Loss && is_wrong_value(trial, &claim.of, found))
+                || (has_input && is_final_value(trial, &claim.of, found))
+        });
+        if matches!(claim.symptom, Loss | Stall | Hang | Uncommitted) && !is_lasting {
+            let listed = finds.iter().filter(|_| has_input && claim.is_required);
+            withdrawn.extend(listed.map(|(find, _)| (claim.title(Some(&find.anomaly)), HELD_BACK)));
             *judgement = Judgement::Skipped;
         }
     }
     withdrawn
+}
+
+/// True if a program has written something else in place of the missing work, which therefore does not merely wait.
+fn is_wrong_value(trial: &Trial, group: &str, violation: &Violation) -> bool {
+    let deviation = deviation(trial, violation);
+    trial.history.events.iter().any(|event| match event.kind.program() {
+        Some(ProgramEvent::Deviated {
+            output,
+            how: Deviation::Stale | Deviation::Unexpected,
+            ..
+        }) => deviation.is_some_and(|(name, _)| *name == **output),
+        Some(ProgramEvent::Differed { of, .. }) => {
+            let mut records = violation.records.iter();
+            records.any(|record| record.partition == of.partition && record.offset == of.offset)
+                && trial.plan.group_of(machine_of(&event.node)).is_some_and(|(own, _)| own == group)
+        }
+        _ => false,
+    })
 }
 
 /// True if a violation is about a final value whose updates the contract does not let the program merge. Further input would
