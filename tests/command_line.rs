@@ -138,7 +138,7 @@ fn with_lossy_scenario() -> Shell {
 fn a_check_writes_its_findings_and_reports_and_overwrites_only_its_own_files() {
     let shell = with_lossy_scenario();
     let read = |file: &str| std::fs::read_to_string(shell.0.path().join(file)).unwrap();
-    let check = format!("{CHECK} --out out --json --junit r.xml --html r.html");
+    let check = format!("{CHECK} --out out --json");
     shell.run(&format!("! {check} && echo '# mine' >> out/{FINDING}.scenario.toml"));
     let file = format!("out/{FINDING}-2.scenario.toml");
     for _ in 0..2 {
@@ -151,9 +151,10 @@ fn a_check_writes_its_findings_and_reports_and_overwrites_only_its_own_files() {
     assert!(read(&format!("out/{FINDING}.scenario.toml")).ends_with("# mine\n"));
     assert_eq!(shell.try_run(&format!("retrial run {file}")).status.code(), Some(1));
     assert!(
-        read("r.xml").contains(r#"message="billing loses work (committed-before-processing)""#)
+        read("out/junit.xml")
+            .contains(r#"message="billing loses work (committed-before-processing)""#)
     );
-    assert!(read("r.html").contains(&format!("retrial run {file}")));
+    assert!(read("out/report.html").contains(&format!("retrial run {file}")));
     assert_eq!(
         shell.try_run(&format!("echo mine > out/report.json; {check}")).status.code(),
         Some(2)
@@ -189,7 +190,7 @@ fn the_shards_of_a_check_merge_into_its_report_and_a_missing_one_is_noticed() {
     };
     let (whole, merged) = (
         report(check),
-        report("retrial check --merge 2/report.json 0/report.json 1/report.json --out merged"),
+        report("retrial merge 2/report.json 0/report.json 1/report.json --out merged"),
     );
     assert_eq!(
         (&merged.headline, merged.coverage.faults, &merged.outputs),
@@ -213,7 +214,7 @@ fn the_shards_of_a_check_merge_into_its_report_and_a_missing_one_is_noticed() {
         ("0 1 other", "different checks"),
     ] {
         let files = shards.replace(' ', "/report.json ") + "/report.json";
-        let output = shell.try_run(&format!("retrial check --merge {files} --out merged"));
+        let output = shell.try_run(&format!("retrial merge {files} --out merged"));
         assert!(
             output.status.code() == Some(2)
                 && String::from_utf8_lossy(&output.stderr).contains(error),

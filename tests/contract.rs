@@ -79,7 +79,7 @@ fn a_saved_contract_fails_a_bug_passes_its_fix_and_notices_an_edit() {
         |version, arguments: &[&str], code| check(directory.path(), version, arguments, code);
     let saved = || fs::read_to_string(directory.path().join("billing.toml")).unwrap();
     let program = env::current_exe().unwrap();
-    let sample = r#"--value={"id": "ORD-10482", "amount": 25}"#;
+    let sample = r#"--records={"id": "ORD-10482", "amount": 25}"#;
     let write = [sample, "--write=billing.toml", "--", program.to_str().unwrap(), PROGRAM];
     check("early invoices.jsonl receipts.jsonl", &write, 0);
     let first = saved();
@@ -88,12 +88,12 @@ fn a_saved_contract_fails_a_bug_passes_its_fix_and_notices_an_edit() {
     let bug = check("early invoices.jsonl receipts.jsonl", &["billing.toml"], 1);
     assert!(bug.contains("billing loses work (committed-before-processing)"), "{bug}");
     check("invoices.jsonl receipts.jsonl", &["billing.toml"], 0);
-    check("invoices.jsonl receipts.jsonl", &["billing.toml", "--update", "--seed=7"], 0);
+    check("invoices.jsonl receipts.jsonl", &["--write=billing.toml", "--seed=7"], 0);
     assert_eq!(saved(), first, "it depends on neither the seed nor the time of a commit");
 
     let edit = check("invoices.jsonl", &["billing.toml"], 1);
     assert!(edit.contains("gone: file receipts.jsonl"), "{edit}");
-    let diff = check("invoices.jsonl", &["billing.toml", "--update"], 0);
+    let diff = check("invoices.jsonl", &["--write=billing.toml"], 0);
     assert!(
         diff.contains("-output = \"file receipts.jsonl\"") && !saved().contains("receipts"),
         "{diff}"

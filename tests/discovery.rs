@@ -65,7 +65,7 @@ impl Project {
 #[track_caller]
 fn discover(arguments: &[&str]) -> String {
     let project = Project::new(&[CONSUMER]);
-    project.check(0, &[&["--write", "found.toml", "--value", SAMPLE], arguments].concat());
+    project.check(0, &[&["--write", "found.toml", "--records", SAMPLE], arguments].concat());
     project.read("found.toml")
 }
 
@@ -99,9 +99,9 @@ fn a_failed_discovery_names_what_is_missing_and_leaves_a_draft() {
     assert_has(&project.check(2, &[]), &["KeyError: 'MODE'", "--env-file .env.example"]);
     assert_has(&project.check(2, &["--env=MODE=prints"]), &["KeyError: 'order_id'", "--records"]);
     assert_has(&project.read("retrial-out/shipping/draft.scenario.toml"), &["[groups.shipping]"]);
-    let error = project.check(2, &["--env=MODE=prints", "--value", SAMPLE]);
+    let error = project.check(2, &["--env=MODE=prints", "--records", SAMPLE]);
     assert_has(&error, &["received order A", "shipped order A", "--line"]);
-    let error = project.check(2, &["--env=MODE=queues", "--value", SAMPLE]);
+    let error = project.check(2, &["--env=MODE=queues", "--records", SAMPLE]);
     assert_has(&error, &["at rabbit:5672 the program speaks AMQP", "[servers.NAME]"]);
 }
 
@@ -118,7 +118,7 @@ while record := consumer.poll(1):
     print(record.value())
 consumer.close()
 "#;
-    let error = Project::new(&[("main.py", program)]).check(2, &["--value", SAMPLE]);
+    let error = Project::new(&[("main.py", program)]).check(2, &["--records", SAMPLE]);
     assert_has(&error, &["exited without an error", "keep polling"]);
 }
 
@@ -146,7 +146,7 @@ fn a_contract_from_brief_serial_runs_raises_no_alarm_about_a_later_record() {
     let report = project.check(
         0,
         &[
-            "--value",
+            "--records",
             r#"{"id": "order-{i}"}"#,
             "--only=terminate,reset",
             "--pairs=0",
@@ -197,7 +197,7 @@ fn an_output_that_only_a_later_record_has_is_not_left_unjudged() {
     let review = r#"b"order-45" in record.value() and not urllib.request.urlopen("http://payments/reviews", record.value())"#;
     let program =
         CHARGER.replace("TOPICS", "1").replace("BODY", &format!("({review}) or record.value()"));
-    let arguments = ["--value", r#"{"id": "order-{i}"}"#, "--only=reset", "--pairs=0"];
+    let arguments = ["--records", r#"{"id": "order-{i}"}"#, "--only=reset", "--pairs=0"];
     let report = Project::new(&[("main.py", &program)]).check(1, &arguments);
     assert_has(&report, &["The check begins again", "gaps in POST payments/reviews"]);
 }
@@ -229,7 +229,7 @@ fn plain_avro_is_tried_for_a_topic_that_causes_nothing_with_a_schema_from_elsewh
 #[ignore = "needs Python"]
 fn a_program_without_outputs_is_told_how_far_it_got() {
     let program = CHARGER.replace("TOPICS", "1").replace("BODY", r#"print("invalid order")"#);
-    let error = Project::new(&[("main.py", &program)]).check(2, &["--value", SAMPLE]);
+    let error = Project::new(&[("main.py", &program)]).check(2, &["--records", SAMPLE]);
     assert_has(
         &error,
         &["It has fetched", "sent no request to a peer, and printed `invalid order` last"],
@@ -258,7 +258,7 @@ fn a_correct_consumer_passes_however_it_gets_its_partitions() {
             "--env",
             setting,
             "--topic=paid",
-            "--value",
+            "--records",
             SAMPLE,
             "--only=kill",
             "--pairs=0",
@@ -295,7 +295,7 @@ fn a_consumer_that_stops_fetching_in_a_serial_run_is_a_finding() {
     let body =
         r#"record.value() if record.offset() < 12 else consumer.pause(consumer.assignment())"#;
     let program = CHARGER.replace("TOPICS", "1").replace("BODY", body);
-    let flags = ["--topic=orders", "--value", SAMPLE, "--only=error", "--pairs=0"];
+    let flags = ["--topic=orders", "--records", SAMPLE, "--only=error", "--pairs=0"];
     let report = Project::new(&[("main.py", &program)]).check(1, &flags);
     assert_has(&report, &["stalls or skips records without any fault", "received only"]);
 }
@@ -474,7 +474,7 @@ fn a_draft_has_no_password_of_a_database_in_the_compose_file() {
 #[test]
 #[ignore = "needs Python"]
 fn a_program_that_reports_an_error_for_every_sample_does_not_pass_unasked() {
-    let flags = ["--env=MODE=complains", "--value", SAMPLE, "--only=reset", "--pairs=0"];
+    let flags = ["--env=MODE=complains", "--records", SAMPLE, "--only=reset", "--pairs=0"];
     let report = Project::new(&[CONSUMER]).check(1, &flags);
     assert_has(&report, &["input without errors is not tested: the program prints an error"]);
 }
@@ -482,14 +482,14 @@ fn a_program_that_reports_an_error_for_every_sample_does_not_pass_unasked() {
 #[test]
 #[ignore = "needs Python"]
 fn the_failure_rate_of_a_stall_counts_the_seeds_on_which_a_long_timer_is_pending() {
-    let flags = ["--env=MODE=quits", "--value", SAMPLE, "--only=error", "--fail-fast"];
+    let flags = ["--env=MODE=quits", "--records", SAMPLE, "--only=error", "--fail-fast"];
     assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["stalls", "fails on 4 of 4 seeds"]);
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn the_heartbeats_to_a_service_registry_are_no_work() {
-    let sample = r#"--value={"order_id": "ORD-10482"}"#;
+    let sample = r#"--records={"order_id": "ORD-10482"}"#;
     let flags = ["--env=MODE=calls", "--env=REGISTRY=1", sample, "--only=terminate", "--pairs=0"];
     assert_has(
         &Project::new(&[CONSUMER]).check(0, &flags),
@@ -508,7 +508,7 @@ fn an_entry_that_a_timer_repeats_is_no_heartbeat_if_it_needs_a_record() {
 #[test]
 #[ignore = "needs Python"]
 fn an_error_path_that_writes_is_tried_with_all_members() {
-    let sample = r#"--value={"order_id": "ORD-10482"}"#;
+    let sample = r#"--records={"order_id": "ORD-10482"}"#;
     let permit = "--set=contract.shipping.permit.'topic unshipped'.reason='on call replays them'";
     let flags =
         ["--env=MODE=diverts", sample, permit, "--only=throttle", "--pairs=0", "--fail-fast"];
@@ -519,7 +519,7 @@ fn an_error_path_that_writes_is_tried_with_all_members() {
 #[ignore = "needs Python"]
 fn records_that_change_no_final_value_do_not_pass_unasked() {
     let project = Project::new(&[CONSUMER]);
-    let flags = ["--env=MODE=overwrites", "--value", SAMPLE, "--only=error", "--pairs=0"];
+    let flags = ["--env=MODE=overwrites", "--records", SAMPLE, "--only=error", "--pairs=0"];
     assert_has(&project.check(2, &flags), &["a lost write would not show"]);
     // Beside another output, it is a question. The answer still gives it no verdict.
     let flags = [&flags[..], &["--env=INDEX=1"]].concat();

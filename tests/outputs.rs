@@ -168,8 +168,8 @@ fn a_row_in_sqlite_is_judged_beside_a_call() {
 fn a_check_asks_for_a_sample_if_every_record_is_rejected() {
     let case = Case::new("rejection-taken-for-work");
     let printed = case.check("--only reset", &[1, 2]);
-    assert!(printed.contains("--value"), "{printed}");
-    case.check(r#"--only reset --value {"id":"order-1","items":["pen"]}"#, &[0]);
+    assert!(printed.contains("--records"), "{printed}");
+    case.check(r#"--only reset --records {"id":"order-1","items":["pen"]}"#, &[0]);
 }
 
 #[test]

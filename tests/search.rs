@@ -147,7 +147,7 @@ fn a_service_that_refuses_all_further_requests_stalls() {
 #[test]
 #[ignore = "needs Go"]
 fn the_error_handling_of_every_sample_is_reached() {
-    twins("rare-branch", r#"--only flaky --value {"id":"order-{i}","status":"s{i%10}"}"#, LOSES);
+    twins("rare-branch", r#"--only flaky --records {"id":"order-{i}","status":"s{i%10}"}"#, LOSES);
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn a_repetition_with_a_new_id_is_a_duplicate_from_end_to_end() {
     )
     .unwrap();
     fs::write(case.directory.join("compose.yaml"), compose).unwrap();
-    let discover = "check --compose compose.yaml --records samples.jsonl --expect exactly-once --output topic*=at-least-once";
+    let discover = "check --compose compose.yaml --records samples.jsonl --expect exactly-once --expect topic*=at-least-once";
     let (env, faults) = ("--env CASE=two-services", "--only kill --pairs 0 --fail-fast");
     let report = case.retrial(&format!("{discover} {env} {faults} --env BUG=yes"), &[1]);
     assert_has(&report, &["✗ charger duplicates work (repeated-upstream)"]);
@@ -248,6 +248,6 @@ fn each_kind_of_event_from_another_service_owes_its_own_outputs() {
         &check(&["--env=BUG=yes"], 1),
         &["✗ charger loses work", "api/refunds: lost", drafts],
     );
-    let report = check(&[&format!("--output={drafts}=best-effort"), "--only=malformed"], 0);
+    let report = check(&[&format!("--expect={drafts}=best-effort"), "--only=malformed"], 0);
     assert_has(&report, &["· charger gets past a bad record", "no bad record has reached it"]);
 }

@@ -2,16 +2,16 @@
 
 use std::{num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, str::FromStr};
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{ArgGroup, CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
-use retrial_plan::{Controllers, Level, Span};
+use retrial_plan::{Controllers, Span};
 use retrial_report::Moment;
 use retrial_search::Shard;
 
 use super::address::{Advertise, Listen, Only};
 use super::help::{sections, with_grouped_commands};
 use super::lessons;
-use super::programs::{Fault, Request, Response, Selection, Semantics};
+use super::programs::{Fault, Request, Requirement, Response, Selection};
 
 /// Deterministic simulation testing for Kafka and its clients
 ///
@@ -33,10 +33,6 @@ pub(super) struct Args {
     #[arg(long, global = true)]
     pub unconfined: bool,
 
-    /// Let a scenario's services connect to the real servers that it names
-    #[arg(long, global = true)]
-    pub real_services: bool,
-
     /// Set a variable of the program after `--`, or one that a scenario refers to. A bare NAME takes your own value
     #[arg(long, global = true, value_name = "NAME[=VALUE]", value_parser = variable)]
     pub env: Vec<(String, Option<String>)>,
@@ -54,6 +50,9 @@ pub(super) enum Subcommands {
     /// the faults are ignored, and the guarantees and final states that it expects are required too.
     #[command(after_help = sections("check"))]
     Check(Box<Check>),
+    /// Merge the shards of a check into one report and one exit code
+    #[command(after_help = sections("merge"))]
+    Merge(Merge),
     /// Run scenarios and check their expectations
     ///
     /// One file with one seed prints the full report: timeline, logs, verdicts and evidence. Several files, or --seeds,
@@ -111,34 +110,32 @@ const REQUIREMENTS: &str = "Requirements";
 const SEARCH: &str = "Search";
 const RESULTS: &str = "Results";
 
+/// The options that say what a scenario file would.
+const DISCOVERY: [&str; 9] =
+    ["records", "schema", "request", "respond", "env_file", "setup", "migrations", "topic", "line"];
+
 #[derive(clap::Args, Debug)]
+#[command(group = ArgGroup::new("programs").args(["program", "compose", "service"]).multiple(true))]
+#[command(group = ArgGroup::new("discovery").args(DISCOVERY).multiple(true).requires("programs"))]
 pub(super) struct Check {
     /// A scenario file
-    #[arg(value_name = "FILE", conflicts_with_all = ["program", "value", "records", "schema", "key_format", "request", "respond", "env_file", "compose", "service", "setup", "migrations", "topic", "line", "write"])]
+    #[arg(value_name = "FILE", conflicts_with_all = DISCOVERY, conflicts_with_all = ["program", "compose", "service", "write"])]
     pub file: Option<PathBuf>,
 
     /// The command line of a program, which runs in the current directory
     #[arg(last = true, value_name = "PROGRAM")]
     pub program: Vec<String>,
 
-    /// A file of sample records, as `kcat -C -J` prints them. Their ids are varied, unless {i} or {uuid} stands for them
-    #[arg(long, value_name = "FILE", help_heading = INPUT)]
-    pub records: Vec<PathBuf>,
+    /// A file of sample records, as `kcat -C -J` prints them, or one value: '{"id": "order-1"}'. Ids are varied, unless {i} or {uuid} stands for them
+    #[arg(long, value_name = "FILE|VALUE", help_heading = INPUT)]
+    pub records: Vec<String>,
 
-    /// A sample of only a record's value, or a file that has one
-    #[arg(long, value_name = "FILE|TEXT", conflicts_with = "records", help_heading = INPUT)]
-    pub value: Option<String>,
-
-    /// Encode the samples, which are JSON, with this schema: order.avsc, or orders=shop.proto#Order. One with a topic is also in the Schema Registry
-    #[arg(long, value_name = "[TOPIC=]FILE", help_heading = INPUT)]
+    /// Encode the samples, which are JSON, with this schema: order.avsc, or orders=shop.proto#Order. One with a topic is also in the Schema Registry. For their keys: key:id.avsc, key:int or key:long
+    #[arg(long, value_name = "[key:][TOPIC=]FILE", help_heading = INPUT)]
     pub schema: Vec<String>,
 
-    /// Encode their keys as int or long, or with a schema
-    #[arg(long, value_name = "[TOPIC=]FORMAT", help_heading = INPUT)]
-    pub key_format: Vec<String>,
-
     /// A sample request, for a web service that produces: 'POST http://localhost:8000/orders {"id": "order-1"}'
-    #[arg(long, value_name = "REQUEST", conflicts_with_all = ["records", "value", "topic"], help_heading = INPUT)]
+    #[arg(long, value_name = "REQUEST", conflicts_with_all = ["records", "topic"], help_heading = INPUT)]
     pub request: Option<Request>,
 
     /// A header of that request
@@ -177,13 +174,9 @@ pub(super) struct Check {
     #[arg(long, value_name = "PATTERN", help_heading = REQUIREMENTS)]
     pub line: Option<String>,
 
-    /// Check nothing, and write what was discovered to this scenario file, with a proposed contract
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "junit", "html", "out", "overrides"], help_heading = REQUIREMENTS)]
+    /// Check nothing, and write what was discovered to this scenario file, with a proposed contract. Without a program, update the contract in that file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "out", "overrides", "variant", "budget"], help_heading = REQUIREMENTS)]
     pub write: Option<PathBuf>,
-
-    /// Check nothing, and update the contract in the scenario file to what the program does now
-    #[arg(long, requires = "file", conflicts_with_all = ["program", "json", "junit", "html", "out", "overrides", "variant"], help_heading = REQUIREMENTS)]
-    pub update: bool,
 
     /// Use this variant of the file
     #[arg(long, value_name = "ID", conflicts_with = "program")]
@@ -193,17 +186,15 @@ pub(super) struct Check {
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
 
-    /// Also fail on duplicates (exactly-once), or on reordered keys (ordered)
-    #[arg(long, value_name = "SEMANTICS", value_delimiter = ',', help_heading = REQUIREMENTS)]
-    pub expect: Vec<Semantics>,
-
-    /// Set what is required of an output: best-effort, at-least-once or exactly-once. In its name, * stands for any text
-    #[arg(long, value_name = "NAME=LEVEL", value_parser = output, help_heading = REQUIREMENTS)]
-    pub output: Vec<(String, Option<Level>)>,
-
-    /// Use this value for the record that the program cannot parse, and fail if the program stops at it or at a null key or value
-    #[arg(long, value_name = "TEXT", help_heading = REQUIREMENTS)]
-    pub malformed: Option<String>,
+    /// What is required: exactly-once, ordered, skips-malformed[=TEXT] or OUTPUT=LEVEL
+    ///
+    /// `exactly-once` also fails on duplicates, and `ordered` on reordered keys. `skips-malformed` fails if the program stops at a
+    /// null key or value, or at a value that it cannot parse: TEXT, or else the word "malformed".
+    ///
+    /// The level of an output is best-effort, at-least-once or exactly-once, as in 'table audit=best-effort'. In its name, *
+    /// stands for any text.
+    #[arg(long, value_name = "REQUIREMENT", help_heading = REQUIREMENTS)]
+    pub expect: Vec<Requirement>,
 
     /// Inject only these faults, by their names in --verbose: kill,reset
     #[arg(long, value_name = "FAULTS", value_delimiter = ',', help_heading = SEARCH)]
@@ -218,7 +209,7 @@ pub(super) struct Check {
     pub time: Option<Span>,
 
     /// Stop after this wall-clock time, such as 5m, and report what has been tried
-    #[arg(long, value_name = "TIME", conflicts_with_all = ["write", "update"], help_heading = SEARCH)]
+    #[arg(long, value_name = "TIME", help_heading = SEARCH)]
     pub budget: Option<Span>,
 
     /// Pass when the budget is spent, if all claims have held under at least this percentage of the faults
@@ -241,10 +232,6 @@ pub(super) struct Check {
     #[arg(long, value_name = "K/N", default_value = "0/1", help_heading = SEARCH)]
     pub shard: Shard,
 
-    /// Run nothing, and merge the report.json of every shard into one report and one exit code
-    #[arg(long, value_name = "REPORT", num_args = 1.., conflicts_with_all = ["file", "program", "shard", "write", "update", "budget", "expect", "only", "skip", "output", "overrides"], help_heading = SEARCH)]
-    pub merge: Vec<PathBuf>,
-
     /// Allow a scenario that uses the Apache Kafka in this directory
     #[arg(long, value_name = "DIR")]
     pub kafka: Option<String>,
@@ -253,6 +240,22 @@ pub(super) struct Check {
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs, help_heading = SEARCH)]
     pub jobs: Option<NonZeroUsize>,
 
+    #[command(flatten)]
+    pub reports: Reports,
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Merge {
+    /// The report.json of every shard
+    #[arg(required = true, value_name = "REPORT")]
+    pub files: Vec<PathBuf>,
+
+    #[command(flatten)]
+    pub reports: Reports,
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Reports {
     /// Print a line of JSON instead of text
     #[arg(long, help_heading = RESULTS)]
     pub json: bool,
@@ -261,17 +264,9 @@ pub(super) struct Check {
     #[arg(long, conflicts_with = "json", help_heading = RESULTS)]
     pub verbose: bool,
 
-    /// The directory for the reports and for a scenario of each finding [default: retrial-out/NAME, unless the check passes]
+    /// The directory for report.html, junit.xml, report.json and the other results [default for a check that does not pass: retrial-out/NAME]
     #[arg(long, value_name = "DIR", help_heading = RESULTS)]
     pub out: Option<PathBuf>,
-
-    /// Also write the results to this file as JUnit XML, with one test case for each claim
-    #[arg(long, value_name = "FILE", help_heading = RESULTS)]
-    pub junit: Option<PathBuf>,
-
-    /// Also write the results to this file as an interactive HTML page
-    #[arg(long, value_name = "PAGE", help_heading = RESULTS)]
-    pub html: Option<PathBuf>,
 }
 
 impl Check {
@@ -279,6 +274,18 @@ impl Check {
     pub fn discovers(&self) -> bool {
         !self.program.is_empty() || !self.service.is_empty() || self.compose.is_some()
     }
+
+    /// Returns the scenario file that it reads.
+    pub fn scenario(&self) -> Option<&PathBuf> {
+        self.file.as_ref().or(self.write.as_ref()).filter(|_| !self.discovers())
+    }
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Network {
+    /// Let a scenario's services connect to the real servers that it names
+    #[arg(long)]
+    pub real_services: bool,
 }
 
 fn variable(text: &str) -> Result<(String, Option<String>), &'static str> {
@@ -352,6 +359,9 @@ pub(super) struct Run {
     /// Number of trials to run in parallel [default: one per core]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]
     pub jobs: Option<NonZeroUsize>,
+
+    #[command(flatten)]
+    pub network: Network,
 }
 
 #[derive(clap::Args, Debug)]
@@ -422,6 +432,9 @@ pub(super) struct Hunt {
     /// Print JSON lines instead of text: the journal, then one line for each shrunk finding
     #[arg(long)]
     pub json: bool,
+
+    #[command(flatten)]
+    pub network: Network,
 }
 
 #[derive(clap::Args, Debug)]
@@ -484,6 +497,9 @@ pub(super) struct Replay {
     /// Allow a trace that uses the Apache Kafka in this directory
     #[arg(long, value_name = "DIR")]
     pub kafka: Option<String>,
+
+    #[command(flatten)]
+    pub network: Network,
 }
 
 #[derive(clap::Args, Debug)]
@@ -515,6 +531,9 @@ pub(super) struct Compare {
     /// Print JSON lines instead of a table
     #[arg(long)]
     pub json: bool,
+
+    #[command(flatten)]
+    pub network: Network,
 }
 
 #[derive(clap::Args, Debug)]
@@ -526,6 +545,9 @@ pub(super) struct Play {
     /// The port to listen on, at 127.0.0.1 [default: a free port]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub port: u16,
+
+    #[command(flatten)]
+    pub network: Network,
 }
 
 #[derive(clap::Args, Debug)]
@@ -537,6 +559,9 @@ pub(super) struct Book {
     /// Directories of scenario files, or `lessons` for those that come with Retrial
     #[arg(long, value_name = "DIR", default_value = lessons::DIRECTORY)]
     pub lessons: Vec<PathBuf>,
+
+    #[command(flatten)]
+    pub network: Network,
 }
 
 #[derive(clap::Args, Debug)]
@@ -693,14 +718,6 @@ fn seed_range(text: &str) -> Result<Seeds, String> {
         }
         _ => text.parse(),
     }
-}
-
-fn output(text: &str) -> Result<(String, Option<Level>), &'static str> {
-    let parsed = text.rsplit_once('=').filter(|it| !it.0.is_empty()).and_then(|(name, level)| {
-        let level = Some(level).filter(|level| *level != "best-effort");
-        Some((name.to_owned(), serde_json::from_value(level.into()).ok()?))
-    });
-    parsed.ok_or("expected a name and best-effort, at-least-once or exactly-once, as in 'table audit=best-effort'")
 }
 
 fn header(text: &str) -> Result<(String, String), &'static str> {

@@ -24,12 +24,11 @@ use tokio::signal::unix::SignalKind;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    args::Check,
+    args::{Check, Merge, Reports},
     contract,
     exit::Exit,
     interrupt::Interrupt,
     junit::Junit,
-    outputs,
     page::{RecordedRun, run_one},
     results::{Programs, Results},
     sarif::sarif,
@@ -63,14 +62,6 @@ const MAX_FILE_BYTES: u64 = 64 << 20;
 )]
 pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
     let began = Instant::now();
-    let reports = [("--junit", args.junit.as_deref()), ("--html", args.html.as_deref())];
-    outputs::check(
-        &reports,
-        &[args.file.as_slice(), &args.records, &args.env_file, &args.merge].concat(),
-    )?;
-    if !args.merge.is_empty() {
-        return merge(args, streams);
-    }
     let interrupt = match streams.destination {
         Destination::Process => Interrupt::listen(&[SignalKind::terminate()]),
         Destination::Buffers => Interrupt::default(),
@@ -81,11 +72,11 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         budget: args.budget.map(|budget| budget.0),
         trial_time: Default::default(),
     };
-    if args.write.is_some() || args.update {
+    if args.write.is_some() {
         // There are no results that a signal would have to wait for.
         limits.interrupt.finish();
     }
-    discard_old_reports(args, streams)?;
+    discard_old_reports(&args.reports, args.file.as_slice(), streams)?;
     let found =
         match args.discovers().then(|| infer_scenario(args, &limits, streams)).transpose()? {
             Some(None) => {
@@ -106,16 +97,11 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
             found => found.flatten(),
         };
     let (plan, accepted, text) = plan(args, found.as_ref(), streams)?;
-    if !plan.is_repeatable() {
-        bail!("this command needs a deterministic trial, so no service can be `real`");
-    }
     let options = options(args, found.as_ref(), accepted);
-    match (&args.write, &found, &args.file) {
-        (Some(file), Some(found), _) => {
-            return contract::write(file, found, &plan, &options, streams);
-        }
-        (.., Some(file)) if args.update => return contract::update(file, &plan, &options, streams),
-        _ if args.json => {}
+    match (&args.write, &found) {
+        (Some(file), Some(found)) => return contract::write(file, found, &plan, &options, streams),
+        (Some(file), None) => return contract::update(file, &plan, &options, streams),
+        _ if args.reports.json => {}
         _ => streams.print(&fit(&describe(&plan), streams.layout().width))?,
     }
     let session = Session {
@@ -149,7 +135,10 @@ fn shard(scenario: &str, seed: u64, options: &Options) -> Option<Shard> {
 }
 
 /// Merges the reports of shards.
-fn merge(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
+pub(super) fn merge(
+    Merge { files, reports: args }: &Merge,
+    streams: &mut Streams,
+) -> anyhow::Result<Exit> {
     let read = |file: &PathBuf| -> anyhow::Result<_> {
         let report: CheckReport =
             serde_json::from_slice(&scenarios::read(file, MAX_FILE_BYTES)?)
@@ -157,19 +146,19 @@ fn merge(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
         Ok((file.display().to_string(), report))
     };
     // They may be in the output directory, and an error must not leave a green report there.
-    let reports: anyhow::Result<Vec<_>> = args.merge.iter().map(read).collect();
+    let reports: anyhow::Result<Vec<_>> = files.iter().map(read).collect();
     let is_in_out = |file: &PathBuf| {
         args.out.as_ref().is_some_and(|out| {
             out.join(JSON).canonicalize().ok() == Some(file.canonicalize().unwrap_or_default())
         })
     };
-    if args.merge.iter().any(is_in_out) {
+    if files.iter().any(is_in_out) {
         bail!("--out has the results of a shard, which the merged ones would replace");
     }
-    discard_old_reports(args, streams)?;
+    discard_old_reports(args, &[], streams)?;
     let mut report = retrial_check::merge(reports?)?;
     let results = args.out.as_deref().map(Results::at).transpose()?;
-    let saved = save_report(&mut report, &[], results.as_ref(), Duration::ZERO, args, streams);
+    let saved = save_report(&mut report, &[], results.as_ref(), Duration::ZERO, streams);
     print(&report, saved, args, streams)
 }
 
@@ -177,7 +166,7 @@ fn merge(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
 fn print(
     report: &CheckReport,
     saved: anyhow::Result<()>,
-    args: &Check,
+    args: &Reports,
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
     for warning in &report.warnings {
@@ -199,22 +188,22 @@ fn print(
 }
 
 /// Makes sure that a check that dies leaves no green report of an earlier one, and that the reports can be written.
-fn discard_old_reports(args: &Check, streams: &Streams) -> anyhow::Result<()> {
-    let mut junit = Junit::new(streams.layout());
+fn discard_old_reports(
+    args: &Reports,
+    inputs: &[PathBuf],
+    streams: &Streams,
+) -> anyhow::Result<()> {
+    let Some(out) = &args.out else { return Ok(()) };
+    let (results, mut junit) = (Results::at(out)?, Junit::new(streams.layout()));
     junit.add_error("unfinished", "the check ended before it had results", String::new());
-    if let Some(out) = &args.out {
-        let results = Results::at(out)?;
-        results.clear(args.file.as_slice());
-        results.path(PAGE).and(results.path(JSON)).and(results.path(SARIF))?;
-        results.write(&results.path(JUNIT)?, &junit.xml(Duration::ZERO)?)?;
-    }
-    args.html.as_deref().map(|it| outputs::clear(it, outputs::Kind::Page)).transpose()?;
-    args.junit.iter().try_for_each(|file| junit.write(file, Duration::ZERO))
+    results.clear(inputs);
+    results.path(PAGE).and(results.path(JSON)).and(results.path(SARIF))?;
+    results.write(&results.path(JUNIT)?, &junit.xml(Duration::ZERO)?)
 }
 
 /// Returns the output directory of the check of a scenario, without the results of its last run.
 fn results(args: &Check, scenario: &str, has_passed: bool) -> anyhow::Result<Option<Results>> {
-    if let Some(out) = &args.out {
+    if let Some(out) = &args.reports.out {
         return Results::at(out).inspect(|results| results.clear(args.file.as_slice())).map(Some);
     }
     let shard = (args.shard.count > 1).then(|| format!("shard {}", args.shard.index));
@@ -233,7 +222,7 @@ fn plan(
     found: Option<&Discovered>,
     streams: &mut Streams,
 ) -> anyhow::Result<(Plan, Vec<Acceptance>, String)> {
-    let scenario = match (&args.file, found) {
+    let scenario = match (args.scenario(), found) {
         (Some(file), _) => scenarios::load_one(file, &args.overrides)?
             .map_err(|problems| anyhow!("\n{problems}"))?,
         (None, None) => {
@@ -270,7 +259,11 @@ fn is_free(file: &Path) -> bool {
 
 fn check_new_scenario(file: &Path) -> anyhow::Result<()> {
     if !is_free(file) {
-        bail!("--write {}: the file exists, and is not overwritten", file.display());
+        bail!(
+            "--write {}: the file exists, and is not overwritten\n  \
+             = help: to update its contract, leave out the program and its samples",
+            file.display()
+        );
     }
     if file.parent().is_some_and(|dir| !["", "."].map(Path::new).contains(&dir)) {
         bail!("--write must be in the current directory, because the program runs there");
@@ -290,26 +283,28 @@ fn samples(
         })
     };
     let mut all: Vec<_> = args.request.iter().map(|it| it.sample(headers)).collect();
-    for file in &args.records {
-        all.extend(
-            Sample::read_all(&file.display().to_string(), &read(file)?, tombstones)
-                .map_err(anyhow::Error::msg)?,
-        );
-    }
-    let value = match args.value.as_deref() {
-        Some(file) if Path::new(file).is_file() => read(Path::new(file))?,
+    for given in &args.records {
+        let json = serde_json::from_str::<serde_json::Value>(given);
         // Both a JSON object and a placeholder have a brace.
-        Some(text) if !text.contains('{') => {
-            bail!("--value {text} is not a file, a JSON object, or a text with {{i}} or {{uuid}}")
-        }
-        Some(text) => text.to_owned(),
-        None => return Ok(all),
-    };
-    if value.starts_with('{') && !TextTemplate(value.clone()).is_varied() {
-        serde_json::from_str::<serde_json::Value>(&value)
-            .map_err(|it| anyhow!("--value is not JSON: {it}"))?;
+        let (origin, lines) = match &json {
+            _ if Path::new(given).exists() => (&**given, read(Path::new(given))?),
+            _ if !given.contains('{') => bail!(
+                "--records {given} is not a file, a JSON object, or a text with {{i}} or {{uuid}}"
+            ),
+            Ok(record) if record["topic"].is_string() && record.get("payload").is_some() => {
+                ("--records", record.to_string())
+            }
+            Err(error) if given.starts_with('{') && !TextTemplate(given.clone()).is_varied() => {
+                bail!("--records is not JSON: {error}")
+            }
+            _ => {
+                all.push(Sample::of_value(given));
+                continue;
+            }
+        };
+        all.extend(Sample::read_all(origin, &lines, tombstones).map_err(anyhow::Error::msg)?);
     }
-    Ok(vec![Sample::of_value(&value)])
+    Ok(all)
 }
 
 /// Runs the program of the command line, and returns its scenario; `None` if a limit is reached first.
@@ -322,6 +317,8 @@ fn infer_scenario(
     let mut tombstones = Vec::new();
     let (credentials, headers): (_, Vec<_>) =
         args.header.iter().cloned().partition(|it| it.1.contains("${"));
+    let Options { required, outputs, .. } = options(args, None, Vec::new());
+    let schemas = || args.schema.iter();
     let program = Program {
         command: args.program.clone(),
         env: streams.consent.given.of_env.clone(),
@@ -334,20 +331,23 @@ fn infer_scenario(
         migrations: args.migrations.clone(),
         samples: samples(args, &headers, &mut tombstones)?,
         tombstones,
-        value_formats: args.schema.clone(),
-        key_formats: args.key_format.clone(),
+        value_formats: schemas().filter(|schema| !schema.starts_with("key:")).cloned().collect(),
+        key_formats: schemas()
+            .filter_map(|schema| schema.strip_prefix("key:"))
+            .map(str::to_owned)
+            .collect(),
         request: args.request.clone(),
         responses: args.respond.clone(),
         topic: args.topic.clone(),
         line: args.line.clone(),
-        outputs: args.output.clone(),
+        outputs,
         overrides: args
             .overrides
             .iter()
             .filter(|it| it.starts_with("run.tune-runtimes"))
             .cloned()
             .collect(),
-        needs_order: args.expect.contains(&retrial_check::Semantics::Ordered),
+        needs_order: required.contains(&retrial_check::Semantics::Ordered),
         is_to_be_saved: args.write.is_some(),
     };
     let phase = move |updates: Updates| {
@@ -356,7 +356,7 @@ fn infer_scenario(
     let Some(found) = limits.run(streams, phase, |_, _| String::new()) else { return Ok(None) };
     let found = found.map_err(anyhow::Error::msg)?;
     secrets::add(&found.variables, &found.text);
-    for note in found.notes.iter().filter(|_| !args.json) {
+    for note in found.notes.iter().filter(|_| !args.reports.json) {
         streams.print(&fit(&format!("{note}.\n"), streams.layout().width))?;
     }
     match &found.failure {
@@ -387,14 +387,15 @@ fn with_draft(message: &str, found: &Discovered, args: &Check, given: &Given) ->
 }
 
 fn options(args: &Check, found: Option<&Discovered>, accepted: Vec<Acceptance>) -> Options {
+    let outputs = args.expect.iter().filter_map(|required| required.output.clone());
     Options {
         accepted,
-        required: args.expect.clone(),
+        required: args.expect.iter().flat_map(|required| required.semantics.clone()).collect(),
         only: args.only.clone(),
         skip: args.skip.clone(),
         pairs: args.pairs,
-        outputs: found.map_or(&args.output, |found| &found.outputs).clone(),
-        malformed: args.malformed.clone(),
+        outputs: found.map_or_else(|| outputs.collect(), |found| found.outputs.clone()),
+        malformed: args.expect.iter().rev().find_map(|required| required.malformed.clone()),
         fails_fast: args.fail_fast,
         shard: args.shard,
         threads: threads(args.jobs),
@@ -468,8 +469,7 @@ impl Session<'_> {
             outcome,
             limits.interrupt.is_pressed() || !outcome.is_decided(args.min_coverage),
         );
-        let has_page =
-            args.html.is_some() || args.out.is_some() || report.result != Conclusion::Pass;
+        let has_page = args.reports.out.is_some() || report.result != Conclusion::Pass;
         let shown = outcome.findings.iter().zip(&report.findings);
         let shown = shown.take(if has_page { MAX_PAGE_RUNS } else { 0 }).map(|(finding, shown)| {
             let needs_line = shown.cause.is_some() && shown.severity == Severity::Failure;
@@ -487,7 +487,7 @@ impl Session<'_> {
             finding.location = location;
         }
         let saved = self.save(outcome, &mut report, &runs, streams);
-        print(&report, saved, args, streams)
+        print(&report, saved, &args.reports, streams)
     }
 
     /// Writes the findings and the reports, and adds their paths to the report. `runs` are the trials of the first findings.
@@ -520,7 +520,7 @@ impl Session<'_> {
             }
         }
         self.restore_announced()?;
-        save_report(report, runs, results.as_ref(), self.limits.began.elapsed(), self.args, streams)
+        save_report(report, runs, results.as_ref(), self.limits.began.elapsed(), streams)
     }
 
     /// Writes the files of printed commands again if newer results lack them, as they do those of withdrawn findings.
@@ -621,20 +621,15 @@ fn save_report(
     runs: &[RecordedRun],
     results: Option<&Results>,
     wall: Duration,
-    args: &Check,
     streams: &Streams,
 ) -> anyhow::Result<()> {
-    let write = |name, copy: Option<&Path>, text: &str| {
-        results.iter().try_for_each(|it| it.write(&it.path(name)?, text))?;
-        copy.map_or(Ok(()), |file| outputs::write(file, text))
-    };
-    write(JUNIT, args.junit.as_deref(), &junit_of(report, streams).xml(wall)?)?;
-    if let Some(file) = args.html.clone().or(results.map(|it| it.path(PAGE)).transpose()?) {
-        write(PAGE, args.html.as_deref(), &check_page(report, runs))?;
-        report.page = Some(file.display().to_string());
-    }
-    write(SARIF, None, &sarif(report))?;
-    write(JSON, None, &(serde_json::to_string(report)? + "\n"))
+    let Some(results) = results else { return Ok(()) };
+    let write = |name, text: &str| results.write(&results.path(name)?, text);
+    write(JUNIT, &junit_of(report, streams).xml(wall)?)?;
+    write(PAGE, &check_page(report, runs))?;
+    report.page = Some(results.path(PAGE)?.display().to_string());
+    write(SARIF, &sarif(report))?;
+    write(JSON, &(serde_json::to_string(report)? + "\n"))
 }
 
 /// Repeats the trials of findings, for the page, and locates those that come with their report.

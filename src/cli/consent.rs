@@ -15,8 +15,8 @@ use super::{secrets, variables::Given};
 pub(super) struct Consent {
     /// The name of the subcommand.
     command: String,
-    /// Services may connect to real servers.
-    real_services: bool,
+    /// Services may connect to real servers. `None` if the command never lets them.
+    real_services: Option<bool>,
     /// The release of Apache Kafka that may be used. Its jars run unconfined while it is prepared.
     kafka: Option<String>,
     /// The only variables that a scenario can get from its user.
@@ -34,7 +34,16 @@ impl Consent {
             Subcommands::Compare(compare) => Some(compare.kafka.clone()),
             _ => None,
         };
-        Consent { command: command.to_owned(), real_services: args.real_services, kafka, given }
+        let real_services = match &args.subcommand {
+            Subcommands::Run(run) => Some(run.network.real_services),
+            Subcommands::Hunt(hunt) => Some(hunt.network.real_services),
+            Subcommands::Replay(replay) => Some(replay.network.real_services),
+            Subcommands::Compare(compare) => Some(compare.network.real_services),
+            Subcommands::Play(play) => Some(play.network.real_services),
+            Subcommands::Book(book) => Some(book.network.real_services),
+            _ => None,
+        };
+        Consent { command: command.to_owned(), real_services, kafka, given }
     }
 
     /// Makes a plan ready to run: checks its permissions, and gives it the values of its variables.
@@ -71,11 +80,18 @@ impl Consent {
     /// Fails if the plan needs a permission that was not given, or something that this host lacks.
     fn check(&self, plan: &Plan) -> anyhow::Result<()> {
         let name = &plan.name;
-        for (service, settings) in plan.services.iter().filter(|_| !self.real_services) {
+        for (service, settings) in plan.services.iter().filter(|_| self.real_services != Some(true))
+        {
             if let Some(server) = &settings.real {
+                let help = match self.real_services {
+                    Some(_) => "if you trust it, pass --real-services",
+                    None => {
+                        "this command needs a deterministic trial. Use `retrial run --real-services`"
+                    }
+                };
                 bail!(
                     "{name} sets `services.{service}.real`, so its programs would reach the real server at {server}\n  \
-                     = help: if you trust it, pass --real-services"
+                     = help: {help}"
                 );
             }
         }

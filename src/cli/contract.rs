@@ -1,4 +1,4 @@
-//! `retrial check --write` and `--update`: save the proposed contracts in a scenario file.
+//! `retrial check --write`: saves the proposed contracts in a scenario file.
 
 use std::path::Path;
 
@@ -31,7 +31,8 @@ pub(super) fn write(
     }
     streams.print(&fit(&describe(plan), width))?;
     let name = quoted(&file.display().to_string());
-    let next = format!("retrial check {name}{}", streams.consent.given.flags());
+    let flags = streams.consent.given.flags();
+    let next = format!("retrial check {name}{flags}");
     match &proposed {
         Ok(plan) if plan.contract.is_empty() => streams.print(&format!("{next}\n"))?,
         Ok(plan) => streams.print(&format!(
@@ -43,7 +44,7 @@ pub(super) fn write(
                 &format!("warning: {name} has no contract yet, because {error}\n"),
                 width,
             ))?;
-            streams.print(&format!("{next} --update\n"))?;
+            streams.print(&format!("retrial check --write {name}{flags}\n"))?;
         }
     }
     Ok(if matches!(proposed, Err(CheckError::Breach { .. })) {

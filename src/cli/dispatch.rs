@@ -70,8 +70,12 @@ fn dispatch<A: Into<OsString> + Clone>(
     let ended = match &args.subcommand {
         #[cfg(feature = "programs")]
         Subcommands::Check(check) => super::check::check(check, &mut streams),
+        #[cfg(feature = "programs")]
+        Subcommands::Merge(merge) => super::check::merge(merge, &mut streams),
         #[cfg(not(feature = "programs"))]
-        Subcommands::Check(_) => super::programs::check_host().map(|()| Exit::BadInput),
+        Subcommands::Check(_) | Subcommands::Merge(_) => {
+            super::programs::check_host().map(|()| Exit::BadInput)
+        }
         Subcommands::Run(run) => run::run(run, &mut streams),
         Subcommands::Hunt(hunt) => hunt::hunt(hunt, &mut streams),
         Subcommands::Shrink(shrink) => shrink::shrink(shrink, &mut streams),

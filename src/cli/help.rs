@@ -114,10 +114,16 @@ fn examples(command: &str) -> &'static [Example] {
              "retrial explain acks"),
         ],
         "check" => &[
-            ("Find the delivery semantics of a program that reads records like the one in order.json",
+            ("Find the delivery semantics of a program that reads records like those in orders.jsonl",
              "retrial check --records orders.jsonl -- python3 billing.py"),
             ("Check the clients of a scenario, with single faults only",
              "retrial check 13-process-first-then-crash --pairs 0"),
+        ],
+        "merge" => &[
+            ("Run both shards of a check",
+             "for k in 0 1; do retrial check 13 --only kill --pairs 0 --shard $k/2 --out shard-$k; done"),
+            ("Merge their reports",
+             "retrial merge shard-*/report.json"),
         ],
         "run" => &[
             ("Show the timeline and the verdicts of one scenario",

@@ -10,7 +10,7 @@
 //! | `programs`, `no_programs` | what the other commands need of real programs, with and without the feature `programs` |
 //! | `separator` | the hint for a program without `--` |
 //! | `exit` | exit codes |
-//! | `check` | `check`: the search for faults that a program does not survive |
+//! | `check` | `check` and `merge`: the search for faults that a program does not survive |
 //! | `run`, `sweep`, `junit` | `run`: one scenario in full, or many trials in parallel; `--junit` |
 //! | `hunt`, `journal` | `hunt`, and the checkpoint from which it resumes |
 //! | `shrink` | `shrink`: reduces a failing trial |

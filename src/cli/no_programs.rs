@@ -5,7 +5,7 @@ pub(super) use String as Fault;
 pub(super) use String as Request;
 pub(super) use String as Response;
 pub(super) use String as Selection;
-pub(super) use String as Semantics;
+pub(super) use String as Requirement;
 use retrial_plan::Plan;
 use retrial_trial::plugin::NO_HOST;
 use retrial_verdicts::Trial;

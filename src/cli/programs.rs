@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_check::locate::{State, locate};
-pub(super) use retrial_check::{Fault, Request, Response, Selection, Semantics};
+pub(super) use retrial_check::{Fault, Request, Requirement, Response, Selection};
 pub(super) use retrial_host::{allow_unconfined, install};
 use retrial_plan::Plan;
 use retrial_report::Tone;

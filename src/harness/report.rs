@@ -45,7 +45,7 @@ pub struct CheckReport {
     pub warnings: Vec<String>,
     /// The path of the HTML page, if one was written.
     pub page: Option<String>,
-    /// Set if it is the report of one shard, for `retrial check --merge`.
+    /// Set if it is the report of one shard, for `retrial merge`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<Shard>,
 }

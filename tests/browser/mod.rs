@@ -67,9 +67,10 @@ fn the_page_of_a_check_leads_from_its_result_to_the_violation() {
     for (fault, page, passes) in [("error", "failing.html", false), ("kill", "passing.html", true)]
     {
         let mut check = retrial();
-        check.current_dir(&dir).args(["check", "--pairs", "0", "--only", fault, "--html", page]);
+        check.current_dir(&dir).args(["check", "--pairs", "0", "--only", fault, "--out=out"]);
         let ran = program::run(check.arg("--").arg(python()).arg("mailer.py"));
-        assert!(ran.is_ok() == passes && dir.path().join(page).exists(), "{ran:?}");
+        assert_eq!(ran.is_ok(), passes, "{ran:?}");
+        std::fs::rename(dir.path().join("out/report.html"), dir.path().join(page)).unwrap();
     }
     browse("check.mjs", dir.path());
 }

@@ -35,8 +35,10 @@ fn files_and_directories_that_are_not_there_are_named() {
 #[test]
 fn a_check_needs_a_program_and_a_sample_that_it_can_read() {
     rejected(&["check"], &["a scenario file, or a program after `--`"]);
-    rejected(&["check", "--value", "no.json", "--", "true"], &["no.json is not a file"]);
-    rejected(&["check", "--value", "{\"id\": ", "--", "true"], &["not JSON: ", "column"]);
+    rejected(&["check", "--records={}", "--write=s.toml"], &["required", "PROGRAM"]);
+    rejected(&["check", "--schema=key:short", "--", "true"], &["short: ", "long"]);
+    rejected(&["check", "--records", "no.json", "--", "true"], &["no.json is not a file"]);
+    rejected(&["check", "--records", "{\"id\": ", "--", "true"], &["not JSON: ", "column"]);
 }
 
 #[test]

@@ -49,8 +49,8 @@ fn no_command_replaces_a_file_that_it_has_not_written() {
     for (line, name) in [
         ("run FILE --junit DIR/app.py", "app.py"),
         ("run FILE --trace DIR/new/../app.py", "app.py"),
-        ("check --junit DIR/pom.xml FILE", "pom.xml"),
-        ("check --html DIR/index.html FILE", "index.html"),
+        ("check --out DIR FILE", "junit.xml"),
+        ("check --out DIR FILE", "report.html"),
         ("shrink 12 --out DIR/Cargo.toml", "Cargo.toml"),
         ("book DIR --lessons FILE", "index.html"),
         ("man --out DIR", "retrial.1"),

@@ -1,7 +1,5 @@
 //! The claims that each trial of a check has to meet, and their results.
 
-use std::str::FromStr;
-
 pub(crate) use retrial_harness::report::Symptom;
 use retrial_harness::report::{Column, Status};
 use retrial_history::{Deviation, ProgramEvent, Question};
@@ -21,19 +19,6 @@ pub enum Semantics {
     ExactlyOnce,
     /// The records of each key stay in order.
     Ordered,
-}
-
-impl FromStr for Semantics {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text {
-            "at-least-once" => Ok(Semantics::AtLeastOnce),
-            "exactly-once" => Ok(Semantics::ExactlyOnce),
-            "ordered" => Ok(Semantics::Ordered),
-            _ => Err("expected at-least-once, exactly-once or ordered"),
-        }
-    }
 }
 
 /// A property of one group, producer, caller or server.
@@ -186,7 +171,7 @@ pub(crate) fn for_each_output<'o>(
     all.collect()
 }
 
-/// Lets a topic between two services have duplicates if `--output` asks only at-least-once of it, although `--expect` forbids
+/// Lets a topic between two services have duplicates if its own level is at-least-once, although `--expect exactly-once` forbids
 /// them. The requirement moves to each other output of its writer. `claims` must have those of single outputs.
 pub(crate) fn relax_hops(claims: &mut [Claim], plan: &Plan, levels: &[(String, Option<Level>)]) {
     let is_hop = |claim: &Claim| {

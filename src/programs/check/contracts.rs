@@ -1,4 +1,4 @@
-//! Gets the contracts of a plan: for a check, and for `--write` and `--update` to save them.
+//! Gets the contracts of a plan: for a check, and for `--write` to save them.
 
 use retrial_host::setup_of;
 use retrial_plan::{ContractPlan, Plan, matches_pattern};

@@ -13,7 +13,7 @@ pub enum CheckError {
     Unfinished(Box<Find>),
     #[error(
         "the {0} never completed an exchange, even without faults, so the work that needs it was not done\n  = help: \
-         supply it in a scenario (`retrial explain servers`), or pass --output '{0}=best-effort' if it does not matter"
+         supply it in a scenario (`retrial explain servers`), or pass --expect '{0}=best-effort' if it does not matter"
     )]
     SilentPeer(String),
     #[error("{of} cannot be judged, even without faults: {reason}")]
@@ -24,7 +24,7 @@ pub enum CheckError {
     )]
     NoWork,
     #[error(
-        "--output {pattern}={level} needs a group of real programs or a caller that has a contract"
+        "--expect {pattern}={level} needs a group of real programs or a caller that has a contract"
     )]
     NoContract { pattern: String, level: Level },
     #[error("{of} {breach}")]

@@ -59,7 +59,7 @@ pub use discover::{Discovered, Program, Request, Response, Sample, Selection, di
 pub use error::CheckError;
 pub use expectations::expectations;
 pub use merge::merge;
-pub use options::Options;
+pub use options::{Options, Requirement};
 pub use outcome::Outcome;
 pub use report::describe;
 pub use search::{Progress, check};

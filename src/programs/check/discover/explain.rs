@@ -59,7 +59,7 @@ impl Problem {
         {
             "the records need their schema: pass --schema FILE".into()
         } else if has(&["size of data received by"]) {
-            "the keys are binary numbers: pass --key-format int, or --key-format long".into()
+            "the keys are binary numbers: pass --schema key:int, or --schema key:long".into()
         } else {
             self.help
         };
@@ -269,7 +269,7 @@ pub(super) fn require_known_peers(draft: &Draft<'_>) -> Result<(), Problem> {
         let (name, port) = (written(address), address.1);
         if let Some(what) = what.filter(|_| draft.level_of(&format!("peer {name}")) != Some(None)) {
             let help = format!(
-                "if it works without that peer, pass --output 'peer {name}=best-effort'. Otherwise add a server to the draft: \
+                "if it works without that peer, pass --expect 'peer {name}=best-effort'. Otherwise add a server to the draft: \
                  [servers.NAME] with program = [...], port = {port} and names = [\"{name}\"]"
             );
             let trust = "if it has a trust store of its own, replace that with --env 'NAME={ca}' (PEM) or --env 'NAME={truststore}' (JKS)";

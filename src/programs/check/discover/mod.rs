@@ -489,9 +489,7 @@ fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
     let Draft { program, input, .. } = draft;
     let help = match () {
         () if program.request.is_some() => "correct --request, or add what it lacks with --header",
-        () if program.samples.is_empty() => {
-            "pass samples of its input with --records, or one value with --value"
-        }
+        () if program.samples.is_empty() => "pass samples of its input with --records",
         () if draft.uses(ServiceKind::Http) => {
             "if it expects other responses from an HTTP service, set them with --respond"
         }

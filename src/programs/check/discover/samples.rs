@@ -28,7 +28,7 @@ pub struct Sample {
 impl Sample {
     /// Returns a record with only this value. It gets five keys, so that their order can be checked.
     pub fn of_value(value: &str) -> Sample {
-        let (origin, key) = ("--value".into(), Some("key-{i%5}".into()));
+        let (origin, key) = ("--records".into(), Some("key-{i%5}".into()));
         Sample { origin, key, value: value.trim().into(), ..Sample::default() }
     }
 
@@ -41,7 +41,7 @@ impl Sample {
         text: &str,
         tombstones: &mut Vec<String>,
     ) -> Result<Vec<Sample>, String> {
-        const HELP: &str = r#"each line is like {"topic": "orders", "key": "7", "headers": ["type", "paid"], "payload": "..."}, as `kcat -C -J` prints it. --value takes a bare value"#;
+        const HELP: &str = r#"each line is like {"topic": "orders", "key": "7", "headers": ["type", "paid"], "payload": "..."}, as `kcat -C -J` prints it. For a file with one bare value, pass --records "$(cat FILE)""#;
         let mut all = Vec::new();
         let lines = text.trim_start_matches('\u{feff}').lines().zip(1..);
         for (line, number) in lines.filter(|it| !it.0.trim().is_empty()) {
