@@ -7,7 +7,7 @@ use retrial_config::{ConsumerConfig, Settings, Side};
 use retrial_env::Address;
 use retrial_types::TopicName;
 
-use crate::worlds::in_the_real_world;
+use crate::{discovery::assert_has, worlds::in_the_real_world};
 
 /// The test that is the program.
 const PROGRAM: &str = "contract::a_saved_contract";
@@ -124,4 +124,49 @@ effect = {{ line = "charged {{record}}" }}
     let report = check(&[], 1);
     assert!(report.contains("file invoices.jsonl: lost"), "{report}");
     check(&[r#"--set=contract.billing.waive."*"="only the charge matters""#], 0);
+}
+
+/// Runs `retrial review` with these lines as its input, and returns what it printed.
+#[track_caller]
+fn review(directory: &Path, arguments: &[&str], input: &str, code: i32) -> String {
+    let keys = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&keys, input).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
+    command.arg("review").args(arguments).stdin(keys.reopen().unwrap());
+    let output = command.current_dir(directory).output().unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{printed}");
+    printed
+}
+
+#[test]
+fn a_question_precedes_the_faults_and_its_review_creates_a_scenario_that_passes() {
+    let temporary = tempfile::tempdir().unwrap();
+    let (directory, program) = (temporary.path(), env::current_exe().unwrap());
+    let arguments = [
+        r#"--records={"topic": "orders", "payload": {"id": "ORD-10482"}}"#,
+        r#"--records={"topic": "refunds", "payload": {"id": "REF-20917"}}"#,
+        "--set=topics.orders.partitions=2",
+        "--expect=file invoices.jsonl=at-least-once",
+        "--",
+        program.to_str().unwrap(),
+        PROGRAM,
+    ];
+    let report = check(directory, "invoices.jsonl", &arguments, 1);
+    assert_has(&report, &["FAIL  1 question", "retrial review retrial-out/billing\n"]);
+    // The first fault causes a duplicate.
+    let early = &report[report.find(" QUESTION [").unwrap()..report.find(" ALLOWED [").unwrap()];
+    assert_has(early, &["This was not tested. Does that matter?", r#"waive."input refunds""#]);
+
+    let file = directory.join("billing.scenario.toml");
+    for input in ["", "s\n", "yes\n"] {
+        assert_has(&review(directory, &[], input, 0), &["Answered 0 of 1"]);
+        assert!(!file.exists());
+    }
+    fs::write(&file, "mine").unwrap();
+    assert_has(&review(directory, &["--accept=all"], "", 2), &["is not overwritten", "--write"]);
+    let next = "check new.toml --expect 'file invoices.jsonl=at-least-once' --env IS_BILLING\n";
+    assert_has(&review(directory, &["--write=new.toml"], "what?\na\n", 0), &[next]);
+    assert_has(&fs::read_to_string(directory.join("new.toml")).unwrap(), &["partitions = 2"]);
+    check(directory, "invoices.jsonl", &["new.toml"], 0);
 }

@@ -50,6 +50,13 @@ pub(super) enum Subcommands {
     /// the faults are ignored, and the guarantees and final states that it expects are required too.
     #[command(after_help = sections("check"))]
     Check(Box<Check>),
+    /// Accept or skip the patches to a contract that a check has offered
+    ///
+    /// A check asks whether a difference is intended, or whether it matters that something was not tested. Each question has a
+    /// patch. The accepted ones are written into the scenario file, which is created if the check had none. Run this in the
+    /// directory of the check.
+    #[command(after_help = sections("review"))]
+    Review(Review),
     /// Merge the shards of a check into one report and one exit code
     #[command(after_help = sections("merge"))]
     Merge(Merge),
@@ -286,6 +293,34 @@ pub(super) struct Network {
     /// Let a scenario's services connect to the real servers that it names
     #[arg(long)]
     pub real_services: bool,
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Review {
+    /// The output directory of the check [default: the newest in retrial-out]
+    #[arg(value_name = "DIR")]
+    pub directory: Option<PathBuf>,
+
+    /// Ask nothing, and accept these patches: `all`, or their numbers, such as 1,3
+    #[arg(long, value_name = "PATCHES", value_delimiter = ',', value_parser = accepted)]
+    pub accept: Vec<Accepted>,
+
+    /// The scenario file to create, if the check had none [default: NAME.scenario.toml]
+    #[arg(long, value_name = "FILE")]
+    pub write: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Accepted {
+    All,
+    One(usize),
+}
+
+fn accepted(text: &str) -> Result<Accepted, &'static str> {
+    match text {
+        "all" => Ok(Accepted::All),
+        _ => text.parse().map(Accepted::One).or(Err("expected `all`, or numbers such as 1,3")),
+    }
 }
 
 fn variable(text: &str) -> Result<(String, Option<String>), &'static str> {

@@ -14,12 +14,12 @@ use retrial_check::{
 };
 use retrial_env::Lock;
 use retrial_harness::report::{
-    CheckReport, Conclusion, Finding, Location, Severity, Shard, Status,
+    CheckReport, Conclusion, Finding, Location, Question, Severity, Shard, Status,
 };
 use retrial_plan::{Plan, TextTemplate};
 use retrial_report::viewer::check_page;
 use retrial_report::{Tone, fit, quoted};
-use retrial_scenario::{Acceptance, Scenario, to_toml, toml_key};
+use retrial_scenario::{Acceptance, Scenario, to_toml};
 use tokio::signal::unix::SignalKind;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -30,23 +30,22 @@ use super::{
     interrupt::Interrupt,
     junit::Junit,
     page::{RecordedRun, run_one},
-    results::{Programs, Results},
+    results::{JSON, Programs, Results, file_stem},
+    review::Pending,
     sarif::sarif,
-    scenarios, secrets,
+    scenarios::{self, DRAFT_HEADER, SUFFIX},
+    secrets,
     streams::{Destination, Streams},
     sweep::threads,
     variables::Given,
     worker::{Estimate, Limits, Update, Updates},
 };
 
-/// The file that a failed discovery leaves, and its first line.
+/// The file that a failed discovery leaves.
 const DRAFT: &str = "draft.scenario.toml";
-const DRAFT_HEADER: &str =
-    "# A draft by `retrial check`, which overwrites it as long as it has this line.\n";
 
-/// The reports in the output directory.
+/// The other reports in the output directory.
 const PAGE: &str = "report.html";
-const JSON: &str = "report.json";
 const JUNIT: &str = "junit.xml";
 const SARIF: &str = "report.sarif";
 
@@ -90,6 +89,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
                     limits: &limits,
                     programs: Programs::here(),
                     shard: None,
+                    pending: Pending::default(),
                     announced: RefCell::default(),
                 };
                 return session.conclude(&outcome, streams);
@@ -109,6 +109,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         limits: &limits,
         programs: Programs::of(&plan),
         shard: shard(&text, plan.run.seed, &options),
+        pending: pending(args, found.as_ref(), text, &streams.consent.given),
         announced: RefCell::default(),
     };
     let outcome = session.search(plan, options, streams).map_err(|error| match &found {
@@ -121,6 +122,26 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         outcome.add_discovery(found);
     }
     session.conclude(&outcome, streams)
+}
+
+/// Says where the patches of a check belong. `overridden` is its scenario with the values of `--set`.
+fn pending(args: &Check, found: Option<&Discovered>, overridden: String, given: &Given) -> Pending {
+    let flag = |name: &str, value: &str| format!(" --{name} {}", quoted(value));
+    let mut flags = String::from_iter(args.expect.iter().map(|own| flag("expect", &own.text)));
+    flags.extend(args.skip.iter().map(|fault| flag("skip", fault.id())));
+    flags.extend(args.variant.iter().map(|id| flag("variant", id)));
+    flags.extend(args.kafka.iter().map(|release| flag("kafka", release)));
+    let (file, discovered) = match found {
+        Some(Discovered { name, text, .. }) => {
+            let text = if args.overrides.is_empty() { text.clone() } else { overridden };
+            (file_stem(name) + SUFFIX, Some(text))
+        }
+        None => {
+            flags.extend(args.overrides.iter().map(|set| flag("set", set)));
+            (args.file.clone().unwrap_or_default().display().to_string(), None)
+        }
+    };
+    Pending { file, discovered, flags: flags + &given.flags(), questions: BTreeMap::new() }
 }
 
 /// Describes the shard that runs here; `None` if the check is not split. `scenario` has references in place of secrets.
@@ -250,27 +271,6 @@ fn plan(
     Ok((plan, scenario.accepted, text))
 }
 
-/// True if a file does not exist, or is a draft.
-fn is_free(file: &Path) -> bool {
-    !file.exists()
-        || scenarios::read(file, DRAFT_HEADER.len() as u64)
-            .is_ok_and(|it| it == DRAFT_HEADER.as_bytes())
-}
-
-fn check_new_scenario(file: &Path) -> anyhow::Result<()> {
-    if !is_free(file) {
-        bail!(
-            "--write {}: the file exists, and is not overwritten\n  \
-             = help: to update its contract, leave out the program and its samples",
-            file.display()
-        );
-    }
-    if file.parent().is_some_and(|dir| !["", "."].map(Path::new).contains(&dir)) {
-        bail!("--write must be in the current directory, because the program runs there");
-    }
-    Ok(())
-}
-
 /// Returns the samples of the command line, and lists where it has tombstones.
 fn samples(
     args: &Check,
@@ -313,7 +313,8 @@ fn infer_scenario(
     limits: &Limits,
     streams: &mut Streams,
 ) -> anyhow::Result<Option<Discovered>> {
-    args.write.as_deref().map(check_new_scenario).transpose()?;
+    let help = "to update its contract, leave out the program and its samples";
+    args.write.iter().try_for_each(|file| scenarios::check_new(file, help))?;
     let mut tombstones = Vec::new();
     let (credentials, headers): (_, Vec<_>) =
         args.header.iter().cloned().partition(|it| it.1.contains("${"));
@@ -408,6 +409,8 @@ struct Session<'s> {
     limits: &'s Limits,
     programs: Programs,
     shard: Option<Shard>,
+    /// It has no questions.
+    pending: Pending,
     /// The files whose commands have been printed, with their texts.
     announced: RefCell<BTreeMap<PathBuf, String>>,
 }
@@ -421,7 +424,7 @@ impl Session<'_> {
         streams: &mut Streams,
     ) -> Result<Outcome, CheckError> {
         let mut so_far = Outcome::unstarted(&plan.name, plan.run.seed, &options);
-        let mut shown = BTreeSet::new();
+        let (mut shown, mut asked) = (BTreeSet::new(), BTreeSet::new());
         let on_results = |outcome: Outcome, streams: &Streams| {
             let (mut report, mut text) = (self.report(&outcome, true), String::new());
             let titles = outcome.findings.iter().map(|finding| outcome.stable_title(finding));
@@ -441,6 +444,11 @@ impl Session<'_> {
                     self.announced.borrow_mut().insert(file.into(), scenario);
                 }
             }
+            for question in outcome.early_questions() {
+                if asked.insert((question.of.clone(), question.answer.clone())) {
+                    text += &early_question(&question, self.limits, streams);
+                }
+            }
             so_far = outcome;
             secrets::mask(&text).into_owned()
         };
@@ -454,12 +462,7 @@ impl Session<'_> {
     fn report(&self, outcome: &Outcome, is_interrupted: bool) -> CheckReport {
         let shard =
             self.shard.clone().map(|shard| Shard { reference: outcome.reference.clone(), ..shard });
-        let mut report = CheckReport { shard, ..outcome.report(is_interrupted) };
-        for question in report.questions.iter_mut().filter(|_| self.args.file.is_none()) {
-            let line = format!("contract.{}.{}", toml_key(&question.of), question.answer);
-            question.flag = Some(format!("--set {}", quoted(&line)));
-        }
-        report
+        CheckReport { shard, ..outcome.report(is_interrupted) }
     }
 
     /// Saves and prints the report of a check that has ended or has been stopped.
@@ -503,6 +506,8 @@ impl Session<'_> {
             results.as_ref().map(|results| results.path(PAGE)).transpose()?.unwrap_or_default();
         secrets::withhold_values(|| {
             own_words(outcome, report, &self.programs, streams)
+                + &self.pending.to_json()
+                + "retrial review"
                 + &self.programs.command(&page, &streams.consent.given)
         });
         if let Some(results) = &results {
@@ -511,6 +516,14 @@ impl Session<'_> {
                 results.write(&file, &self.programs.add_to(&outcome.to_file(finding)))?;
                 shown.command = Some(self.programs.command(&file, &streams.consent.given));
                 shown.file = Some(file.display().to_string());
+            }
+            if !report.questions.is_empty() {
+                let questions = (1..).zip(report.questions.clone()).collect();
+                let command = Pending { questions, ..self.pending.clone() }.save(results)?;
+                report
+                    .questions
+                    .iter_mut()
+                    .for_each(|question| question.command = Some(command.clone()));
             }
             if let Some(tables) = Some(outcome.acceptances()).filter(|it| !it.is_empty()) {
                 let text = format!(
@@ -613,6 +626,15 @@ fn announcement(title: &str, finding: &Finding, limits: &Limits, streams: &Strea
     let (seconds, under) =
         (limits.began.elapsed().as_secs_f64(), finding.under.first().map_or("", String::as_str));
     streams.layout().finish(format!("{label} [{seconds:5.1}s] {title} under {under}\n{details}"))
+}
+
+/// Returns the lines about a question that needs no fault, so that its owner need not wait for the search.
+fn early_question(question: &Question, limits: &Limits, streams: &Streams) -> String {
+    let ([what, request, patch], layout) = (question.lines(), streams.layout());
+    let (label, seconds) = (Tone::Bad.paint(" QUESTION"), limits.began.elapsed().as_secs_f64());
+    let text = fit(&format!("    {what}\n    {request}\n"), layout.width);
+    let hint = "to answer it now, press Ctrl-C and run `retrial review`";
+    layout.finish(format!("{label} [{seconds:5.1}s] {hint}\n{text}    {patch}\n\n"))
 }
 
 /// Writes a report as JUnit XML, as a page, as SARIF and as JSON, and adds the path of the page to it.

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use anyhow::{Context, anyhow};
 use retrial_check::{CheckError, Discovered, Options, describe, expectations, propose};
 use retrial_plan::{ContractPlan, Plan};
 use retrial_report::{Tone, fit, quoted};
@@ -21,7 +20,7 @@ pub(super) fn write(
 ) -> anyhow::Result<Exit> {
     let proposed = proposal(plan, options, streams);
     let plan = proposed.as_ref().unwrap_or(plan);
-    save(file, &(with_contracts(&found.text, plan) + &expectations(plan, options)))?;
+    scenarios::save(file, &(with_contracts(&found.text, plan) + &expectations(plan, options)))?;
     let width = streams.layout().width;
     let untested = plan.contract.values().flat_map(|contract| &contract.untested);
     for gap in
@@ -68,7 +67,7 @@ pub(super) fn update(
         return Ok(Exit::AsExpected);
     }
     let text = String::from_utf8(scenarios::read(file, Scenario::MAX_BYTES as u64)?)?;
-    save(file, &with_contracts(&text, &proposed))?;
+    scenarios::save(file, &with_contracts(&text, &proposed))?;
     for line in TextDiff::from_lines(&old, &new).unified_diff().to_string().lines() {
         let tone = match line.chars().next() {
             Some('-') => Tone::Bad,
@@ -107,12 +106,4 @@ fn remove_secrets(contract: &mut ContractPlan) {
     }
     let json = serde_json::to_string(contract).expect("a contract has only strings as keys");
     *contract = serde_json::from_str(&secrets::mask(&json)).expect("only strings have secrets");
-}
-
-/// Writes a scenario file, unless it could not be loaded again.
-fn save(file: &Path, text: &str) -> anyhow::Result<()> {
-    Scenario::load("scenario", &file.display().to_string(), text, &[])
-        .map_err(|problems| anyhow!("\n{problems}"))
-        .context("the file is unchanged, because it would be invalid. Keep a contract in tables that begin with [contract")?;
-    scenarios::write(file, text)
 }

@@ -10,8 +10,8 @@ use super::consent::Consent;
 use super::streams::{Destination, Streams};
 use super::variables::Given;
 use super::{
-    book, compare, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay, run,
-    separator, serve, shrink,
+    book, compare, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay, review,
+    run, separator, serve, shrink,
 };
 
 /// Runs the program with the process's arguments and standard streams. `version` is the text of `--version`.
@@ -76,6 +76,7 @@ fn dispatch<A: Into<OsString> + Clone>(
         Subcommands::Check(_) | Subcommands::Merge(_) => {
             super::programs::check_host().map(|()| Exit::BadInput)
         }
+        Subcommands::Review(review) => review::review(review, &mut streams),
         Subcommands::Run(run) => run::run(run, &mut streams),
         Subcommands::Hunt(hunt) => hunt::hunt(hunt, &mut streams),
         Subcommands::Shrink(shrink) => shrink::shrink(shrink, &mut streams),

@@ -119,6 +119,12 @@ fn examples(command: &str) -> &'static [Example] {
             ("Check the clients of a scenario, with single faults only",
              "retrial check 13-process-first-then-crash --pairs 0"),
         ],
+        "review" => &[
+            ("Answer the questions of the last check, one by one",
+             "retrial review"),
+            ("Accept all of its patches",
+             "retrial review --accept all"),
+        ],
         "merge" => &[
             ("Run both shards of a check",
              "for k in 0 1; do retrial check 13 --only kill --pairs 0 --shard $k/2 --out shard-$k; done"),

@@ -11,6 +11,7 @@
 //! | `separator` | the hint for a program without `--` |
 //! | `exit` | exit codes |
 //! | `check` | `check` and `merge`: the search for faults that a program does not survive |
+//! | `review`, `patch` | `review`: writes the patches of a check into its contract |
 //! | `run`, `sweep`, `junit` | `run`: one scenario in full, or many trials in parallel; `--junit` |
 //! | `hunt`, `journal` | `hunt`, and the checkpoint from which it resumes |
 //! | `shrink` | `shrink`: reduces a failing trial |
@@ -50,12 +51,14 @@ mod logging;
 mod manual;
 mod outputs;
 mod page;
+mod patch;
 mod play;
 #[cfg_attr(not(feature = "programs"), path = "no_programs.rs")]
 mod programs;
 mod progress;
 mod replay;
 mod results;
+mod review;
 mod run;
 #[cfg(feature = "programs")]
 mod sarif;

@@ -18,6 +18,8 @@ use super::{secrets, variables::Given};
 
 /// The default output directory, in the current one.
 pub(super) const ROOT: &str = "retrial-out";
+/// The report of a check.
+pub(super) const JSON: &str = "report.json";
 const MANIFEST: &str = ".retrial";
 
 /// A directory that exists and is writable.
@@ -124,7 +126,7 @@ fn entry(file: &Path, bytes: &[u8]) -> String {
 }
 
 /// Returns the words of a title, joined by hyphens, and short enough for a file name.
-fn file_stem(title: &str) -> String {
+pub(super) fn file_stem(title: &str) -> String {
     const MAX_BYTES: usize = 160;
     let words =
         title.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|it| !it.is_empty());

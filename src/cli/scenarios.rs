@@ -14,6 +14,10 @@ use super::{lessons, streams::Streams};
 /// The suffix of scenario files; other files in a directory are ignored.
 pub(super) const SUFFIX: &str = ".scenario.toml";
 
+/// The first line of the file that a failed discovery leaves.
+pub(super) const DRAFT_HEADER: &str =
+    "# A draft by `retrial check`, which overwrites it as long as it has this line.\n";
+
 /// A scenario and its file.
 pub(super) struct Loaded {
     pub origin: Origin,
@@ -33,6 +37,26 @@ pub(super) fn read(file: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
 #[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
 pub(super) fn write(file: &Path, text: &str) -> anyhow::Result<()> {
     fs::write(file, text).with_context(|| format!("failed to write {}", file.display()))
+}
+
+/// Writes a scenario file, unless it could not be loaded again.
+pub(super) fn save(file: &Path, text: &str) -> anyhow::Result<()> {
+    Scenario::load("scenario", &file.display().to_string(), text, &[])
+        .map_err(|problems| anyhow!("\n{problems}"))
+        .context("the file is unchanged, because it would be invalid. Keep a contract in tables that begin with [contract")?;
+    write(file, text)
+}
+
+/// Fails unless a discovered scenario may be written to this file. `help` says what to do if that exists, and is no draft.
+pub(super) fn check_new(file: &Path, help: &str) -> anyhow::Result<()> {
+    let head = || read(file, DRAFT_HEADER.len() as u64);
+    if file.exists() && !head().is_ok_and(|head| head == DRAFT_HEADER.as_bytes()) {
+        bail!("{}: the file exists, and is not overwritten\n  = help: {help}", file.display());
+    }
+    if file.parent().is_some_and(|dir| !["", "."].map(Path::new).contains(&dir)) {
+        bail!("--write must be in the current directory, because the program runs there");
+    }
+    Ok(())
 }
 
 /// Returns the given files and the scenario files below the given directories, sorted by name in each directory.

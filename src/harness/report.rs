@@ -276,6 +276,8 @@ impl fmt::Display for Location {
 /// Something that was not tested, or that violates a contract unless it is intended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Question {
+    /// What it asks.
+    pub kind: QuestionKind,
     /// The group or the caller whose contract it is.
     pub of: String,
     /// The program that it is about: that group, or the web service of that caller.
@@ -284,36 +286,44 @@ pub struct Question {
     pub what: String,
     /// The faults under which it did; none if it is about the samples.
     pub under: Vec<String>,
-    /// The line of the contract that says yes: `waive."redis totals" = "a cache"`.
+    /// The patch that settles it, which is one line of the contract: `waive."redis totals" = "a cache"`.
     pub answer: String,
-    /// The same as a flag of `retrial check`, if the check has no scenario file.
-    pub flag: Option<String>,
+    /// The shell command that accepts or skips that patch.
+    pub command: Option<String>,
+}
+
+/// The two questions that a check asks.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum QuestionKind {
+    /// Is this difference intended?
+    Difference,
+    /// This was not tested. Does that matter?
+    Untested,
 }
 
 impl Question {
-    /// Returns what happened, the question, and the line that says yes.
+    /// Returns what happened, the question, and the patch.
     #[must_use]
     pub fn lines(&self) -> [String; 3] {
-        let Question { of, subject, what, under, answer, flag } = self;
+        let Question { kind, of, subject, what, under, answer, .. } = self;
         let more = if under.len() > 3 { " and others" } else { "" };
         let what = match under.len().min(3) {
             0 => format!("{subject}: {what}"),
             shown => format!("{subject}, under {}{more}: {what}", under[..shown].join(", ")),
         };
-        match flag {
-            Some(flag) => [what, "Is that intended? If so, add this flag:".into(), flag.clone()],
-            None => [
-                what,
-                format!("Is that intended? If so, add this line to the contract of {of}:"),
-                answer.clone(),
-            ],
-        }
+        let question = match kind {
+            QuestionKind::Difference => "Is this difference intended? If so",
+            QuestionKind::Untested => "This was not tested. Does that matter? If not",
+        };
+        [what, format!("{question}, accept this patch to the contract of {of}:"), answer.clone()]
     }
 }
 
 impl fmt::Display for Question {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.lines().join("\n    "))
+        f.write_str(&self.lines().join("\n    "))?;
+        self.command.iter().try_for_each(|command| write!(f, "\n    {command}"))
     }
 }
 

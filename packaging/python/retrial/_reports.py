@@ -80,17 +80,19 @@ class Finding:
 
 @dataclass(frozen=True)
 class Question:
-    """Something that keeps a check from passing until the contract of `of` has the line `answer`."""
+    """Something that keeps a check from passing until the contract of `of` has the line `answer`. `command` adds it."""
 
+    kind: Literal["difference", "untested"]
     of: str
     subject: str
     what: str
     answer: str
-    flag: str | None
+    command: str | None
 
     def __str__(self) -> str:
-        answer = f"add: {self.flag}" if self.flag else f"add to the contract of {self.of}: {self.answer}"
-        return f"{self.subject}: {self.what}\n    Is that intended? If so, {answer}"
+        question = "Is this difference intended? If so" if self.kind == "difference" else "This was not tested. Does that matter? If not"
+        lines = [f"{self.subject}: {self.what}", f"{question}, accept this patch to the contract of {self.of}:", self.answer, self.command]
+        return "\n    ".join(filter(None, lines))
 
 
 @dataclass(frozen=True)

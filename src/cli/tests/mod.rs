@@ -12,4 +12,5 @@ mod manual;
 mod numbers;
 mod outputs;
 mod programs;
+mod review;
 mod variables;

@@ -1,6 +1,6 @@
 //! Collects the questions of all rounds. Those with the same answer are one question.
 
-use retrial_harness::report;
+use retrial_harness::report::{self, QuestionKind};
 use retrial_history::{Deviation, Question};
 use retrial_plan::Untested;
 use retrial_types::SortedSet;
@@ -84,26 +84,18 @@ impl Questions {
     /// Returns those that keep the check from passing.
     pub fn report(&self) -> Vec<report::Question> {
         let why = "the program reads that topic, and has no sample for it";
-        let unsampled = self
-            .unsampled
-            .iter()
-            .map(|(of, topic)| (Question::untested(of, Untested::Input(topic), why), &[][..]));
-        let asked = self
-            .all
-            .iter()
-            .filter(|it| it.is_required)
-            .map(|it| (it.question.clone(), &it.under[..]));
-        let all = asked.chain(unsampled).map(|(Question { of, what, answer, .. }, under)| {
-            report::Question {
-                of: of.to_string(),
-                subject: of.to_string(),
-                what: what.split_whitespace().collect::<Vec<_>>().join(" "),
-                under: under.iter().map(|faults| condition(faults)).collect(),
-                answer,
-                flag: None,
-            }
+        let unsampled = self.unsampled.iter();
+        let unsampled = unsampled.map(|(of, topic)| {
+            to_report(&Question::untested(of, Untested::Input(topic), why), &[])
         });
-        all.collect()
+        let asked = self.all.iter().filter(|asked| asked.is_required);
+        asked.map(|asked| to_report(&asked.question, &asked.under)).chain(unsampled).collect()
+    }
+
+    /// Returns those of them that need no fault. A topic without a sample is not one: a fault may yet make a program send to it.
+    pub fn early(&self) -> impl Iterator<Item = report::Question> {
+        let is_early = |asked: &&Asked| asked.is_required && asked.under.iter().all(Vec::is_empty);
+        self.all.iter().filter(is_early).map(|asked| to_report(&asked.question, &asked.under))
     }
 
     /// Describes the others, which concern only claims that are not required.
@@ -113,5 +105,17 @@ impl Questions {
         };
         let others = self.all.iter().filter(move |it| !is_listed(it));
         others.map(|Asked { question, .. }| format!("{}: {}", question.of, question.what))
+    }
+}
+
+fn to_report(question: &Question, under: &[Vec<Fault>]) -> report::Question {
+    report::Question {
+        kind: question.about.map_or(QuestionKind::Untested, |_| QuestionKind::Difference),
+        of: question.of.to_string(),
+        subject: question.of.to_string(),
+        what: question.what.split_whitespace().collect::<Vec<_>>().join(" "),
+        under: under.iter().map(|faults| condition(faults)).collect(),
+        answer: question.answer.clone(),
+        command: None,
     }
 }

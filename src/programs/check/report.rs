@@ -108,6 +108,14 @@ impl Outcome {
         )
     }
 
+    /// Returns the questions that need no fault.
+    pub fn early_questions(&self) -> impl Iterator<Item = report::Question> {
+        self.questions.early().map(|question| {
+            let subject = self.subjects.get(&question.of).unwrap_or(&question.of).clone();
+            report::Question { subject, ..question }
+        })
+    }
+
     /// Returns the report, with the findings in the order of [`Outcome::findings`]. It names no files yet.
     pub fn report(&self, is_interrupted: bool) -> CheckReport {
         let result = match self.status() {

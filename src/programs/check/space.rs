@@ -223,6 +223,11 @@ space! {
 }
 
 impl Fault {
+    /// Returns its name in `--only` and `--skip`.
+    pub fn id(self) -> &'static str {
+        self.entry().id
+    }
+
     pub(crate) fn all() -> impl Iterator<Item = Fault> {
         TABLE.iter().map(|it| it.fault)
     }

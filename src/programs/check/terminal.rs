@@ -20,7 +20,14 @@ pub fn text(report: &CheckReport, layout: &Layout, is_verbose: bool) -> String {
     }
     screen.claims(report);
     screen.outputs(report);
-    report.questions.iter().for_each(|it| screen.question(it));
+    // Each shard has a command of its own.
+    for questions in report.questions.chunk_by(|one, next| one.command == next.command) {
+        questions.iter().for_each(|question| screen.question(question));
+        if let Some(command) = &questions[0].command {
+            screen.text +=
+                &format!("\nTo accept or skip each patch:\n    {}\n", Tone::Accent.paint(command));
+        }
+    }
     screen.result(report);
     layout.finish(screen.text)
 }

@@ -81,8 +81,10 @@ const untried = () => {
 export const Overview = () => html`
   <${Result} />
   ${report.questions.map(
-    (it) => html`<p class="notice unknown">
-      <b>Is this intended?</b> ${it.subject}: ${it.what}. If so, add <code>${it.flag ?? it.answer}</code>${it.flag ? "" : ` to the contract of ${it.of}`}.
+    ({ kind, of, subject, what, answer, command }) => html`<p class="notice unknown">
+      <b>${kind === "difference" ? "Is this difference intended?" : "This was not tested. Does that matter?"}</b>
+      ${` ${subject}: ${what}. If ${kind === "difference" ? "so" : "not"}, add `}<code>${answer}</code>
+      ${` to the contract of ${of}`}${command && html`, with <code>${command}</code>`}.
     </p>`,
   )}
   ${report.warnings.map((it) => html`<p class="notice allowed"><b>Warning:</b> ${it}</p>`)}
