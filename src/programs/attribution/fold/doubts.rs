@@ -7,17 +7,19 @@ use retrial_history::{Field, Output};
 
 use super::subject::Subject;
 use crate::{
-    declared::{Declared, Problem, is_removal, only_column},
-    ids::{Work, has_digit, words},
-    items::{lists, payload, without_indices},
-    ledger::{Credit, Ledger},
+    judge::{
+        declared::{Declared, Problem, is_removal, only_column},
+        ids::{InputIndex, has_digit, words},
+        items::{lists, payload, without_indices},
+        ledger::{Ledger, Match},
+    },
     propose::ids_line,
 };
 
 impl Subject {
     /// Says why an output of a hand-written entry belongs to no input, and ends with the remedy.
     pub(super) fn explain(&self, effect: usize, output: &Output, problem: Problem) -> String {
-        let entry = &self.terms.declared[effect];
+        let entry = &self.spec.declared[effect];
         let Some(scope) = entry.scope(output).filter(|_| problem == Problem::NoId) else {
             return entry.explain(output, problem);
         };
@@ -25,7 +27,7 @@ impl Subject {
         if let Some(absent) = self.absent_id() {
             format!("{start}: {absent}")
         } else if let Some(line) =
-            ids_line(&self.judge(), &scope).filter(|_| !self.terms.has_serial_run)
+            ids_line(&self.judge(), &scope).filter(|_| !self.spec.has_serial_run)
         {
             format!(
                 "{start}, because a real program makes the records. List the fields that identify one under [contract.{}], such as {line}",
@@ -61,9 +63,9 @@ impl Subject {
 
     /// Describes a batch or an unattributed output that has the short id of an input which lacks this effect.
     pub(super) fn overlooked_id(&self, effect: usize) -> Option<String> {
-        let entry = Some(&self.terms.declared[effect]).filter(|entry| entry.has_own_ids)?;
+        let entry = Some(&self.spec.declared[effect]).filter(|entry| entry.has_own_ids)?;
         let Ledger { ids, inputs, writes, .. } = &self.ledger;
-        let is_lacking = |work: Work| !inputs[work].counts.contains_key(&effect);
+        let is_lacking = |work: InputIndex| !inputs[work].counts.contains_key(&effect);
         let outputs = writes.iter().map(|write| &write.output);
         let output = outputs.filter(|output| entry.is_match(output)).find(|output| {
             let is_open = self.judge().inputs_of(entry, output).is_err();
@@ -78,17 +80,17 @@ impl Subject {
     /// Describes an output that has a record's id elsewhere than that of another record of its sample, such as only in its key.
     pub(super) fn moved_id(&self, effect: usize) -> Option<String> {
         // A dead letter may quote any error.
-        let entry = Some(&self.terms.declared[effect]).filter(|entry| !entry.is_alternative)?;
+        let entry = Some(&self.spec.declared[effect]).filter(|entry| !entry.is_alternative)?;
         let (ledger, mut usual) = (&self.ledger, BTreeMap::new());
-        let is_regular = |work: Work| {
+        let is_regular = |work: InputIndex| {
             !ledger.is_waived(work) && !ledger.named_in(&ledger.inputs[work].content).is_empty()
         };
         for write in ledger.writes.iter().filter(|write| entry.is_match(&write.output)) {
             let mut scope = entry.scope(&write.output).unwrap_or_default();
             scope.fields = payload(&scope).filter(|field| !field.is_incidental).cloned().collect();
             let lists = lists(&scope, &|field| ledger.ids.find_in(field));
-            let credits = write.credits.iter().filter(|credit| credit.effect == effect);
-            for work in credits.map(|credit| credit.work).filter(|work| is_regular(*work)) {
+            let matches = write.matches.iter().filter(|matched| matched.effect == effect);
+            for work in matches.map(|matched| matched.work).filter(|work| is_regular(*work)) {
                 let own = lists.iter().filter(|(_, list)| list.contains(&work));
                 let fields = BTreeSet::from_iter(own.map(|(name, _)| name.clone()));
                 let sample = self.judge().class(work).sample(&self.plan);
@@ -103,18 +105,18 @@ impl Subject {
 
     /// Describes an output of a hand-written entry whose attribution is in doubt, now that all inputs are known.
     pub(super) fn doubtful_output(&self, effect: usize) -> Option<String> {
-        let (ledger, entry) = (&self.ledger, &self.terms.declared[effect]);
+        let (ledger, entry) = (&self.ledger, &self.spec.declared[effect]);
         let (mut usual, mut parts, mut scopes) = (None, BTreeMap::new(), Vec::new());
         for write in &ledger.writes {
-            let credits =
-                Vec::from_iter(write.credits.iter().filter(|credit| credit.effect == effect));
+            let matches =
+                Vec::from_iter(write.matches.iter().filter(|matched| matched.effect == effect));
             // A malformed record owes nothing, and shares its value with the next one.
-            if credits.iter().all(|credit| ledger.is_malformed(credit.work)) {
+            if matches.iter().all(|matched| ledger.is_malformed(matched.work)) {
                 continue;
             }
             let (output, scope) = (&*write.output, entry.scope(&write.output).unwrap_or_default());
             let inputs =
-                credits.iter().flat_map(|credit| &ledger.inputs[credit.work].content.fields);
+                matches.iter().flat_map(|matched| &ledger.inputs[matched.work].content.fields);
             let given = BTreeSet::from_iter(
                 inputs.flat_map(|field| words(&field.name).chain(words(&field.value))),
             );
@@ -138,20 +140,20 @@ impl Subject {
                 let is_element = name.ends_with(']') && without_indices(name) == Field::CAPTURED;
                 is_element && !has_digit(value) && words(value).any(|word| !given.contains(word))
             });
-            let exceeds_deliveries = |Credit { work, .. }: &&Credit| {
-                credits.iter().filter(|other| other.work == *work).count()
+            let exceeds_deliveries = |Match { work, .. }: &&Match| {
+                matches.iter().filter(|other| other.work == *work).count()
                     > ledger.inputs[*work].receipts.len().max(1)
             };
-            let has_parts = match credits[..] {
+            let has_parts = match matches[..] {
                 [one] => {
                     write.previous.is_none()
                         && *parts.entry((one.work, one.receipt)).or_insert_with(|| copied.clone())
                             != copied
                 }
-                _ => !is_listed && credits.iter().any(exceeds_deliveries),
+                _ => !is_listed && matches.iter().any(exceeds_deliveries),
             };
             let works = self.judge().inputs_of(entry, output).unwrap_or_default();
-            if credits.iter().any(|credit| !works.contains(&credit.work)) {
+            if matches.iter().any(|matched| !works.contains(&matched.work)) {
                 return Some(entry.explain(output, Problem::SharedId));
             } else if *usual.get_or_insert_with(|| wording.clone()) != wording {
                 return Some(entry.explain(output, Problem::Wording));

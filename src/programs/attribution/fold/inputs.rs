@@ -2,33 +2,35 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use retrial_history::{
-    Change, Content, Delivery, Input, Medium, NodeName, Output, ProgramEvent, Source,
-};
+use retrial_history::{Change, Content, Delivery, Medium, NodeName, Output, ProgramEvent, Source};
 
-use super::pipeline::Provenance;
-use super::subject::{Derived, Role, Subject, processed};
+use super::{
+    pipeline::Provenance,
+    subject::{Derived, Role, Subject, processed},
+};
 use crate::{
-    declared::is_removal,
-    ids::{is_time, is_unmistakable},
-    judge::Eligible,
-    ledger::{Credit, Origin},
+    judge::{
+        Eligible,
+        declared::is_removal,
+        ids::{is_time, is_unmistakable},
+        ledger::{Match, Origin},
+        serial::Class,
+    },
     recording::Observation,
-    serial::Class,
 };
 
 impl Subject {
     pub(super) fn on_input(
         &mut self,
         event: &Observation,
-        Input { source, content }: &Input,
+        retrial_history::Input { source, content }: &retrial_history::Input,
         provenance: Option<&Provenance>,
     ) {
         // Callers with a common hop see each other's requests there.
         let shares_hop = self.plan.callers.get(&*event.node).is_some_and(|caller| {
-            self.terms.has_serial_run
+            self.spec.has_serial_run
                 || caller.hops().any(|hop| {
-                    self.terms.declared.iter().any(|it| *it.name == hop.observable.to_string())
+                    self.spec.declared.iter().any(|entry| *entry.name == hop.observable.to_string())
                 })
         });
         match (source, &self.role) {
@@ -72,7 +74,7 @@ impl Subject {
         let work = self.ledger.add_input(Origin::of(delivery), event.id, content);
         self.ledger.add_receipt(work, &event.node, delivery);
         let class = self.judge().class(work);
-        let is_foreign = self.terms.has_serial_run && matches!(class, Class::Other(_));
+        let is_foreign = self.spec.has_serial_run && matches!(class, Class::Other(_));
         let is_first = self.ledger.inputs[work].receipts.len() == 1;
         if is_foreign && (is_first || self.add_repetition(work, content)) {
             self.identify_foreign(work, content, provenance);
@@ -81,7 +83,7 @@ impl Subject {
         }
         self.attribute_early_writes(event, work);
         let is_split =
-            self.terms.setup.contract.split.contains_key(delivery.partition.topic.as_str());
+            self.spec.setup.contract.split.contains_key(delivery.partition.topic.as_str());
         if let (true, Class::Other(class), Some(record)) =
             (is_split, class.clone(), delivery.record.clone())
         {
@@ -92,7 +94,7 @@ impl Subject {
             );
         }
         let is_new =
-            is_foreign && !self.terms.reached.contains_key(&class) && !self.ledger.is_waived(work);
+            is_foreign && !self.spec.reached.contains_key(&class) && !self.ledger.is_waived(work);
         // What the group has sent itself for no record, such as a probe at its start, is no input of a serial run either.
         let is_own =
             delivery.record.as_ref().is_some_and(|record| self.ledger.sent.contains_key(record));
@@ -103,8 +105,9 @@ impl Subject {
                  the `effect`"
             ));
         }
-        let is_equal =
-            |(at, it): (usize, &crate::ledger::Given)| at != work && it.content == *content;
+        let is_equal = |(at, other): (usize, &crate::judge::ledger::Input)| {
+            at != work && other.content == *content
+        };
         if is_foreign
             && !self.ledger.is_waived(work)
             && !self.owed(work).is_empty()
@@ -118,46 +121,48 @@ impl Subject {
         }
         if self.owed(work).is_empty() {
             let receipt = Some(self.ledger.inputs[work].receipts.len() - 1);
-            self.emit_about(Credit { work, effect: 0, receipt }, event.id, processed);
+            self.emit_about(Match { work, effect: 0, receipt }, event.id, processed);
         }
     }
 
     /// A receipt is recorded once its whole response has arrived, and a program may have worked on the beginning by then.
-    fn attribute_early_writes(&mut self, event: &Observation, work: crate::ids::Work) {
+    fn attribute_early_writes(&mut self, event: &Observation, work: crate::judge::ids::InputIndex) {
         const MAX_WRITES: usize = 256;
-        if !self.terms.has_serial_run || self.ledger.inputs[work].receipts.len() > 1 {
+        if !self.spec.has_serial_run || self.ledger.inputs[work].receipts.len() > 1 {
             return;
         }
         for index in self.ledger.writes.len().saturating_sub(MAX_WRITES)..self.ledger.writes.len() {
             let write = &self.ledger.writes[index];
             if write.output.by == event.node
-                && write.unmatched.iter().any(|it| it.named.is_empty())
+                && write.unmatched.iter().any(|item| item.named.is_empty())
                 && self.ledger.named_in(&write.output.content).contains(&work)
             {
                 let mut effects = self.read(index, Eligible::Caused, false);
-                effects.retain(|it| it.0 == work);
-                self.settle(index, effects, |it| it.work == work);
+                effects.retain(|effect| effect.0 == work);
+                self.settle(index, effects, |matched| matched.work == work);
             }
         }
     }
 
     /// Handles the receipt of a record that the group has sent itself. Returns false if it continues no known work.
     pub(super) fn on_copy(&mut self, machine: &NodeName, delivery: &Delivery) -> bool {
-        let Some((record, index)) =
-            delivery.record.as_ref().and_then(|it| Some((it, *self.ledger.sent.get(it)?)))
+        let Some((record, index)) = delivery
+            .record
+            .as_ref()
+            .and_then(|record| Some((record, *self.ledger.sent.get(record)?)))
         else {
             return false;
         };
         self.forward(index);
         let (originals, is_copy) = match self.copies.get(record) {
             Some(originals) => (originals.clone(), originals.len() == 1),
-            None => (self.ledger.writes[index].credits.clone(), false),
+            None => (self.ledger.writes[index].matches.clone(), false),
         };
         self.reads.extend(is_copy.then(|| delivery.partition.topic.0.clone()));
-        for Credit { work, receipt, .. } in &originals {
+        for Match { work, receipt, .. } in &originals {
             let original = receipt
                 .filter(|_| !is_copy)
-                .map(|it| &self.ledger.inputs[*work].receipts[it].delivery);
+                .map(|receipt| &self.ledger.inputs[*work].receipts[receipt].delivery);
             self.ledger.add_receipt(*work, machine, &original.unwrap_or(delivery).clone());
         }
         !originals.is_empty()
@@ -167,17 +172,17 @@ impl Subject {
     pub(super) fn forward(&mut self, index: usize) {
         let write = &self.ledger.writes[index];
         let (event, output) = (write.event, Arc::clone(&write.output));
-        let is_final = self.terms.declared.iter().any(|entry| entry.is_match(&output))
+        let is_final = self.spec.declared.iter().any(|entry| entry.is_match(&output))
             || output.change != Change::Append;
         let Some(copy) =
-            output.record.as_ref().filter(|it| !is_final && !self.copies.contains_key(it))
+            output.record.as_ref().filter(|record| !is_final && !self.copies.contains_key(record))
         else {
             return;
         };
         let mut works = self.ledger.named_in(&output.content);
         works.extend(works.is_empty().then(|| self.ledger.copied_in(&output.content)).flatten());
         // A program with one topic may be producing its own input.
-        if works.is_empty() && !self.terms.has_serial_run && self.reads.len() > 1 {
+        if works.is_empty() && !self.spec.has_serial_run && self.reads.len() > 1 {
             self.doubt(&format!(
                 "`{}`, which it sent to {} and reads itself, has no id of a record. Put {{uuid}} or {{id}} into the records, or list their `ids` in the contract",
                 output.content, output.destination
@@ -191,9 +196,9 @@ impl Subject {
                 of,
                 copy: copy.clone(),
             });
-            original
-                .receipt
-                .inspect(|it| self.ledger.inputs[original.work].receipts[*it].is_open = false);
+            original.receipt.inspect(|receipt| {
+                self.ledger.inputs[original.work].receipts[*receipt].is_open = false
+            });
         }
         self.copies.insert(copy.clone(), originals);
     }
@@ -215,9 +220,9 @@ impl Subject {
         if is_unmistakable(id) && !is_time(id) {
             self.ledger.ids.add(id, work);
         }
-        let start = crate::ids::words(id)
-            .flat_map(|it| it.split('-'))
-            .max_by_key(|it| (crate::ids::has_digit(it), it.len()));
+        let start = crate::judge::ids::words(id)
+            .flat_map(|word| word.split('-'))
+            .max_by_key(|part| (crate::judge::ids::has_digit(part), part.len()));
         let start = start.unwrap_or(id).to_ascii_lowercase();
         let mut due = BTreeSet::new();
         for index in 0..self.ledger.writes.len() {
@@ -227,13 +232,13 @@ impl Subject {
                 .content
                 .fields
                 .iter()
-                .flat_map(|it| [&it.name, &it.value])
-                .any(|it| it.to_ascii_lowercase().contains(&start));
+                .flat_map(|field| [&field.name, &field.value])
+                .any(|text| text.to_ascii_lowercase().contains(&start));
             if due.remove(&index) || has_it {
                 due.extend(write.next);
                 let mut effects = self.read(index, Eligible::HandWritten, false);
-                effects.retain(|it| it.0 == work);
-                self.settle(index, effects, |it| it.work == work);
+                effects.retain(|effect| effect.0 == work);
+                self.settle(index, effects, |matched| matched.work == work);
             }
         }
         true

@@ -5,9 +5,11 @@ mod inputs;
 mod outputs;
 mod patches;
 mod pipeline;
+mod questions;
 mod review;
 mod subject;
 mod trial;
+mod turns;
 
 pub use subject::Derived;
 pub use trial::Attribution;

@@ -7,12 +7,9 @@ use retrial_plan::Action;
 
 use super::{patches, subject::Subject};
 use crate::{
-    ids::Work,
-    judge::Eligible,
-    ledger::unmirrored,
+    fold::turns::{Turn, turn},
+    judge::{Eligible, ids::InputIndex, ledger::unmirrored, template::contrast},
     recording::Observation,
-    template::contrast,
-    turns::{Turn, turn},
 };
 
 impl Subject {
@@ -23,14 +20,15 @@ impl Subject {
         topic: Option<&Arc<str>>,
         has_faults: bool,
     ) {
-        let output = &unmirrored(output, &self.terms.setup.contract);
+        let output = &unmirrored(output, &self.spec.setup.contract);
         self.on_declaration(event, output);
         let is_member = self.is_group() && self.machines.contains(&output.by);
         let is_shared_view =
             output.medium == Medium::View && self.plan.servers.contains_key(&*event.node);
         let is_visible = is_member || is_shared_view || !self.is_group();
-        let declared = &self.terms.declared;
-        for effect in declared.iter().filter(|it| is_visible && it.matched(output, true).is_some())
+        let declared = &self.spec.declared;
+        for effect in
+            declared.iter().filter(|entry| is_visible && entry.matched(output, true).is_some())
         {
             self.near_misses.entry(effect.name.clone()).or_insert_with(|| Arc::clone(output));
         }
@@ -41,12 +39,12 @@ impl Subject {
         let is_overwrite = !is_program
             && !self.plan.has_sink_at(&output.by)
             && self
-                .terms
+                .spec
                 .destinations
                 .get(&output.destination)
                 .is_some_and(|own| own.writes_last && own.entries.is_none())
             && self.ledger.last_write(event, output).is_some();
-        let is_compared = self.terms.has_serial_run
+        let is_compared = self.spec.has_serial_run
             && output.medium != Medium::View
             && (is_program || is_overwrite || self.ledger.is_recovery(event, output));
         let is_own = is_compared || matched.is_some() || (is_member && output.record.is_some());
@@ -61,7 +59,7 @@ impl Subject {
             }
             Change::Rejected(error) if is_own => self.on_rejection(event, output, error),
             _ if is_own => {
-                let is_read = topic.is_some_and(|it| self.reads.contains(it));
+                let is_read = topic.is_some_and(|topic| self.reads.contains(topic));
                 let eligible = match is_compared {
                     true if output.medium == Medium::Printed => Eligible::Caused,
                     // A hand-written effect is not an alternative too.
@@ -97,7 +95,7 @@ impl Subject {
                 },
             );
             let is_asked = self
-                .terms
+                .spec
                 .destinations
                 .get(&output.destination)
                 .is_some_and(|destination| destination.asked.is_some());
@@ -120,14 +118,15 @@ impl Subject {
         })
     }
 
-    fn waive(&mut self, work: Work, event: &Observation, output: &Output) {
+    fn waive(&mut self, work: InputIndex, event: &Observation, output: &Output) {
         let input = &self.ledger.inputs[work];
-        if let Some(record) = input.receipts.first().and_then(|it| it.delivery.record.clone())
+        if let Some(record) =
+            input.receipts.first().and_then(|receipt| receipt.delivery.record.clone())
             && self.ledger.waived.insert(input.origin.clone(), None).is_none()
         {
-            let credit = self.in_hand(work, &output.by);
-            self.emit_about(credit, event.id, |_| ProgramEvent::Waived { record, with: None });
-            self.emit_about(credit, event.id, super::subject::processed);
+            let matched = self.in_hand(work, &output.by);
+            self.emit_about(matched, event.id, |_| ProgramEvent::Waived { record, with: None });
+            self.emit_about(matched, event.id, super::subject::processed);
         }
     }
 
@@ -137,7 +136,7 @@ impl Subject {
         index: usize,
         eligible: Eligible,
         is_read: bool,
-    ) -> Vec<(Work, usize)> {
+    ) -> Vec<(InputIndex, usize)> {
         let write = &self.ledger.writes[index];
         let (event, output) = (write.event, Arc::clone(&write.output));
         let (judge, mut differing) = (self.judge(), Vec::new());
@@ -145,7 +144,7 @@ impl Subject {
         let assumptions =
             patches::assume(&judge, write, eligible == Eligible::Alternatives, &mut reading);
         reading.unmatched.retain_mut(|item| {
-            let Some(destination) = judge.terms.destinations.get(&output.destination) else {
+            let Some(destination) = judge.spec.destinations.get(&output.destination) else {
                 return false;
             };
             for &work in

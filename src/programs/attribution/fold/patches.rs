@@ -10,15 +10,18 @@ use retrial_history::{Field, Medium, Output};
 use retrial_plan::Alternative;
 
 use crate::{
-    alternatives::{copy_in, is_copy},
-    ids::Work,
-    items::{Fields, Item, MASKED, columns, payload, without_indices},
-    judge::{Judge, Reading, expected},
-    ledger::{Assumption, Write, last_name},
+    judge::{
+        Judge, Reading,
+        alternatives::{copy_in, is_copy},
+        expected,
+        ids::InputIndex,
+        items::{Fields, Item, MASKED, columns, payload, without_indices},
+        ledger::{Assumption, Write, last_name},
+        repeats::is_multiple,
+        spec::Destination,
+        template::{ANY, Template, contrast, differences, is_null, number},
+    },
     propose::{FAILURES, hint, is_failure, mask_line, shuffled_lists},
-    repeats::is_multiple,
-    template::{ANY, Template, contrast, differences, is_null, number},
-    terms::Destination,
 };
 
 /// The highest number that may count the attempts of one record.
@@ -32,7 +35,7 @@ pub(super) fn assume(
     reading: &mut Reading,
 ) -> Vec<Assumption> {
     let (output, mut assumptions) = (&*write.output, Vec::new());
-    let destination = judge.terms.destinations.get(&output.destination);
+    let destination = judge.spec.destinations.get(&output.destination);
     for item in std::mem::take(&mut reading.unmatched) {
         let before = assumptions.len();
         for work in judge.mentioned(output, &item) {
@@ -52,7 +55,7 @@ struct Unmatched<'u> {
     judge: &'u Judge<'u>,
     write: &'u Write,
     item: &'u Item,
-    work: Work,
+    work: InputIndex,
 }
 
 impl Unmatched<'_> {
@@ -127,7 +130,7 @@ impl Unmatched<'_> {
     /// Returns the alternatives that it may be, the narrowest first.
     fn alternatives(&self) -> Vec<Alternative> {
         let Unmatched {
-            judge: judge @ Judge { terms, ledger, .. },
+            judge: judge @ Judge { spec, ledger, .. },
             write: Write { output, .. },
             item,
             work,
@@ -139,12 +142,12 @@ impl Unmatched<'_> {
             mirror: false,
             reason: reason.into(),
         };
-        if hint(output).is_some() || terms.setup.contract.waiver(&output.destination).is_some() {
+        if hint(output).is_some() || spec.setup.contract.waiver(&output.destination).is_some() {
             return Vec::new();
         }
         // What the record reaches anyway, such as an audit topic or an inbox, is not looked at when it fails.
-        if terms.reached.get(&class).is_none_or(|reached| reached.contains(&output.destination)) {
-            let content = terms
+        if spec.reached.get(&class).is_none_or(|reached| reached.contains(&output.destination)) {
+            let content = spec
                 .destinations
                 .get(&output.destination)
                 .map(|destination| failure(destination, item));
@@ -159,8 +162,8 @@ impl Unmatched<'_> {
         };
         let is_call = output.medium == Medium::Request;
         if is_call
-            && terms.declared.is_empty()
-            && terms.required().all(|own| is_done(own) && !own.is_topic && !own.has_totals())
+            && spec.declared.is_empty()
+            && spec.required().all(|own| is_done(own) && !own.is_topic && !own.has_totals())
         {
             return Vec::new();
         }
@@ -174,7 +177,7 @@ impl Unmatched<'_> {
             needed.retain(|field| texts.iter().any(|text| locate(text, &field.value).is_some()));
             (needed.len() >= self.values().len().min(2)).then(|| self.copies(&needed))?
         };
-        let (mut required, mut all) = (Vec::from_iter(terms.required()), Vec::new());
+        let (mut required, mut all) = (Vec::from_iter(spec.required()), Vec::new());
         // The output that is missing comes first.
         required.sort_by_key(|destination| is_done(destination));
         for usual in required.iter().filter(|destination| is_call && !destination.is_topic) {

@@ -9,8 +9,10 @@ use retrial_plan::Untested;
 
 use super::subject::Subject;
 use crate::{
-    ids::{Work, slots},
-    ledger::{Origin, Write},
+    judge::{
+        ids::{InputIndex, slots},
+        ledger::{Origin, Write},
+    },
     recording::Observation,
 };
 
@@ -29,16 +31,16 @@ pub(super) enum Provenance {
 impl Subject {
     /// Returns the provenance of a record that it has sent.
     pub(super) fn provenance(&self, record: &RecordId) -> Option<Provenance> {
-        let Subject { ledger, terms, .. } = self;
+        let Subject { ledger, spec, .. } = self;
         let index = *ledger.sent.get(record)?;
         let write = &ledger.writes[index];
         let destination =
-            terms.required().find(|required| required.name == write.output.destination)?;
+            spec.required().find(|required| required.name == write.output.destination)?;
         let effects = |write: &Write| {
-            Vec::from_iter(write.credits.iter().map(|credit| (credit.work, credit.effect)))
+            Vec::from_iter(write.matches.iter().map(|matched| (matched.work, matched.effect)))
         };
         let own = effects(write);
-        if own.iter().all(|&(work, effect)| effect == terms.alternative() || ledger.is_waived(work))
+        if own.iter().all(|&(work, effect)| effect == spec.alternative() || ledger.is_waived(work))
         {
             // Elsewhere, a regular output may count for no single input.
             let is_exact = !destination.has_totals() && !destination.has_background;
@@ -72,7 +74,7 @@ impl Subject {
     ) {
         let (origin, topic) = (Origin::of(delivery), &delivery.partition.topic.0);
         let is_new = |record: &RecordId| {
-            self.terms.setup.owed_by_topic.contains_key(topic)
+            self.spec.setup.owed_by_topic.contains_key(topic)
                 && !self.ledger.sent.contains_key(record)
                 && !self.ledger.works.contains_key(&origin)
         };
@@ -87,11 +89,11 @@ impl Subject {
                 self.emit(consumer, Some(*write), repeats);
             }
             // Every record owes a hand-written effect.
-            _ if !self.terms.declared.is_empty() => {}
+            _ if !self.spec.declared.is_empty() => {}
             Provenance::Alternative | Provenance::Irregular | Provenance::Altered => {
                 let name = Untested::Alternatives(topic).to_string();
                 if matches!(provenance, Provenance::Alternative)
-                    && self.terms.setup.contract.waiver(&name).is_none()
+                    && self.spec.setup.contract.waiver(&name).is_none()
                 {
                     let why = format!(
                         "no serial run shows what `{content}` must cause. Check this service alone, with that as a sample"
@@ -126,7 +128,7 @@ impl Subject {
     /// Gives another program's record its ids. Of two with the same id, the one that owes outputs has it.
     pub(super) fn identify_foreign(
         &mut self,
-        work: Work,
+        work: InputIndex,
         content: &Content,
         provenance: Option<&Provenance>,
     ) {
@@ -147,7 +149,7 @@ impl Subject {
     }
 
     /// Adds the words of a further record of an input, if they are new. Returns true if so.
-    pub(super) fn add_repetition(&mut self, work: Work, content: &Content) -> bool {
+    pub(super) fn add_repetition(&mut self, work: InputIndex, content: &Content) -> bool {
         let input = &mut self.ledger.inputs[work];
         let is_new = input.content != *content
             && input.repetitions.iter().all(|(known, _)| known != content);

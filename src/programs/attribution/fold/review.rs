@@ -6,15 +6,17 @@ use retrial_history::{Change, Deviation, ProgramEvent, Question, Uncertainty};
 
 use super::subject::{Role, Subject};
 use crate::{
-    declared::{Declared, is_removal},
-    ledger::Origin,
+    fold::questions::{Questions, waiver_question},
+    judge::{
+        declared::{Declared, is_removal},
+        ledger::Origin,
+        spec::Destination,
+        totals::{Finding, Sent, Totals},
+        unexpected::Remains,
+        variables::dangling,
+    },
     propose,
-    questions::{Questions, waiver_question},
     recording::FinalLogs,
-    terms::Destination,
-    totals::{Finding, Sent, Totals},
-    unexpected::Remains,
-    variables::dangling,
 };
 
 impl Subject {
@@ -27,7 +29,7 @@ impl Subject {
     ) -> Vec<(&Destination, Finding)> {
         let judge = &self.judge();
         let destinations = self
-            .terms
+            .spec
             .destinations
             .values()
             .filter(|destination| destination.asked.is_some() == are_asked);
@@ -41,11 +43,10 @@ impl Subject {
     /// True if a complete input lacks an output whose waiver is proposed, or an entry its removal.
     pub(super) fn lacks_asked(&self, logs: &FinalLogs) -> bool {
         let mut left = self.ledger.writes.iter().filter(|write| write.next.is_none());
-        if left
-            .any(|write| self.terms.must_remove(write) && propose::looks_like_work(&write.output))
+        if left.any(|write| self.spec.must_remove(write) && propose::looks_like_work(&write.output))
         {
             return true;
-        } else if self.terms.required().count() == self.terms.destinations.len() {
+        } else if self.spec.required().count() == self.spec.destinations.len() {
             return false;
         }
         let judge = &self.judge();
@@ -121,7 +122,7 @@ impl Subject {
     /// history, so another value may be right. Totals are not concerned, because they allow for the share of such a record.
     fn altered_history(&self) -> Option<String> {
         let (judge, inputs) = (self.judge(), &self.ledger.inputs);
-        let stateful = self.terms.setup.stateful.iter().map(|name| &self.terms.destinations[name]);
+        let stateful = self.spec.setup.stateful.iter().map(|name| &self.spec.destinations[name]);
         let mut diverted = (0..inputs.len()).filter(|work| inputs[*work].diverted_to.is_some());
         diverted.find_map(|first| {
             let mut later = (first + 1..inputs.len()).filter(|work| {
@@ -150,7 +151,7 @@ impl Subject {
             Some((first.map_or(&**producer, String::as_str), *number))
         };
         let (diverted, others): (Vec<_>, Vec<_>) =
-            (0..inputs.len()).partition(|work| inputs[*work].count(self.terms.alternative()) > 0);
+            (0..inputs.len()).partition(|work| inputs[*work].count(self.spec.alternative()) > 0);
         diverted.into_iter().filter(|work| story(*work).is_some()).find_map(|diverted| {
             let mut same = others.iter().copied().filter(|work| story(*work) == story(diverted));
             let other = same.find(|work| {
@@ -168,7 +169,7 @@ impl Subject {
 
     /// Returns the hand-written entries that are not only on the way, each with its effect.
     fn finals(&self) -> impl Iterator<Item = (usize, &Declared)> {
-        self.terms.declared.iter().enumerate().filter(|(_, entry)| !entry.is_via)
+        self.spec.declared.iter().enumerate().filter(|(_, entry)| !entry.is_via)
     }
 
     /// Describes an effect that may be written wrongly, because requests were accepted and none has ever had it.
@@ -192,19 +193,19 @@ impl Subject {
             let output = self
                 .near_misses
                 .get(&effect.name)
-                .filter(|it| !matches!(it.change, Change::Unknown(_)))?;
+                .filter(|output| !matches!(output.change, Change::Unknown(_)))?;
             Some(format!("`{}` matches in part: write {{*}} for the rest of it", output.content))
         };
         let of_effects = self.finals().find_map(|(index, effect)| {
-            let is_unmatched = ledger.writes.iter().all(|it| !effect.is_match(&it.output));
+            let is_unmatched = ledger.writes.iter().all(|write| !effect.is_match(&write.output));
             let unmatched = near_miss(effect).filter(|_| is_unmatched);
             unmatched
-                .map(|it| format!("nothing matches the effect {} whole, and {it}", effect.name))
+                .map(|miss| format!("nothing matches the effect {} whole, and {miss}", effect.name))
                 .or_else(|| self.doubtful_output(index))
                 .or_else(|| self.moved_id(index))
                 .or_else(|| self.overlooked_id(index))
         });
-        let undeclared = ledger.writes.iter().map(|it| &it.output).find(|output| {
+        let undeclared = ledger.writes.iter().map(|write| &write.output).find(|output| {
             let is_unknown = |(_, entry): (_, &Declared)| {
                 entry.has_own_ids
                     && entry.is_match(output)
@@ -221,14 +222,17 @@ impl Subject {
                 Some(format!("no item was declared with the {}. {remedy}", accepted.name))
             }
             Role::Input(accepted, all) => {
-                match (undeclared, self.near_misses.get(&accepted.name).map(|it| &it.change)) {
+                match (
+                    undeclared,
+                    self.near_misses.get(&accepted.name).map(|output| &output.change),
+                ) {
                     (Some(output), Some(Change::Unknown(why))) => {
                         Some(format!("`{}` is of no declared item, and {why}", output.content))
                     }
                     _ => accepted.review_declarations(all),
                 }
             }
-            Role::Answered(_) => self.terms.declared.iter().find_map(|entry| self.reused_id(entry)),
+            Role::Answered(_) => self.spec.declared.iter().find_map(|entry| self.reused_id(entry)),
             Role::Group(_) | Role::Caller => None,
         };
         if let Some(reason) = of_ids.or(of_effects).or_else(|| self.never_reached()) {

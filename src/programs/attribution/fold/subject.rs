@@ -11,13 +11,13 @@ use retrial_history::{
 use retrial_plan::Plan;
 use rustc_hash::FxHashMap as HashMap;
 
-use crate::{
+use crate::judge::{
+    Judge,
     declared::Declared,
-    ids::Work,
-    judge::Judge,
-    ledger::{Credit, Ledger, Origin},
+    ids::InputIndex,
+    ledger::{Ledger, Match, Origin},
     serial::topic_of,
-    terms::Terms,
+    spec::Spec,
 };
 
 /// An event that follows from the inputs and outputs so far.
@@ -37,12 +37,12 @@ pub(super) struct Subject {
     /// The members of a group, or the machines that declare the items of an input.
     pub machines: Vec<NodeName>,
     pub role: Role,
-    pub terms: Arc<Terms>,
+    pub spec: Arc<Spec>,
     pub ledger: Ledger,
     /// The topics that a group reads, including its retry topics.
     pub reads: BTreeSet<Arc<str>>,
     /// The inputs of each record that the group has sent to one of those.
-    pub copies: HashMap<RecordId, Vec<Credit>>,
+    pub copies: HashMap<RecordId, Vec<Match>>,
     /// The first output that matched each declared effect only in part.
     pub near_misses: BTreeMap<Arc<str>, Arc<Output>>,
     /// True once a request or an item has been accepted.
@@ -62,15 +62,15 @@ pub(super) enum Role {
 }
 
 impl Subject {
-    pub(super) fn new(plan: &Arc<Plan>, name: &str, role: Role, terms: Arc<Terms>) -> Self {
+    pub(super) fn new(plan: &Arc<Plan>, name: &str, role: Role, spec: Arc<Spec>) -> Self {
         let mut ledger = Ledger::default();
-        ledger.merge(&terms.setup.contract);
+        ledger.merge(&spec.setup.contract);
         Subject {
             plan: Arc::clone(plan),
             name: name.into(),
             machines: Vec::new(),
             role,
-            terms,
+            spec,
             ledger,
             reads: BTreeSet::new(),
             copies: HashMap::default(),
@@ -86,12 +86,12 @@ impl Subject {
     }
 
     pub(super) fn judge(&self) -> Judge<'_> {
-        Judge { plan: &self.plan, terms: &self.terms, ledger: &self.ledger }
+        Judge { plan: &self.plan, spec: &self.spec, ledger: &self.ledger }
     }
 
     /// Gives a new input its ids.
-    pub(super) fn identify(&mut self, work: Work) {
-        let (contract, topic) = (&self.terms.setup.contract, self.ledger.inputs[work].topic());
+    pub(super) fn identify(&mut self, work: InputIndex) {
+        let (contract, topic) = (&self.spec.setup.contract, self.ledger.inputs[work].topic());
         let own = self.judge().class(work).sample(&self.plan);
         // An alternative of another service may be of a class that no serial run has.
         let is_unlisted = self.ledger.is_waived(work) && !contract.ids.contains_key(&own);
@@ -130,13 +130,13 @@ impl Subject {
     /// Emits an event about a record on the consumer that has received it; nothing for other inputs.
     pub(super) fn emit_about(
         &mut self,
-        credit: Credit,
+        matched: Match,
         cause: EventId,
         event: impl FnOnce(Delivery) -> ProgramEvent,
     ) {
-        let input = &self.ledger.inputs[credit.work];
+        let input = &self.ledger.inputs[matched.work];
         if let Some((receipt, topic)) =
-            credit.receipt.map(|index| &input.receipts[index]).zip(input.topic())
+            matched.receipt.map(|index| &input.receipts[index]).zip(input.topic())
         {
             let consumer = self.plan.groups[&*self.name].consumer_of(&receipt.machine, topic);
             self.emit(Some(consumer.into()), Some(cause), event(receipt.delivery.clone()));
@@ -144,75 +144,77 @@ impl Subject {
     }
 
     /// Returns the delivery of an input that a machine is working on.
-    pub(super) fn in_hand(&self, work: Work, machine: &str) -> Credit {
-        Credit { work, effect: 0, receipt: self.ledger.inputs[work].receipt(machine, None) }
+    pub(super) fn in_hand(&self, work: InputIndex, machine: &str) -> Match {
+        Match { work, effect: 0, receipt: self.ledger.inputs[work].receipt(machine, None) }
     }
 
-    /// Makes a write these effects. Those that its entry had already are no repetition, and those that it no longer has are
+    /// Records that a write matches these expected outputs. Those that its entry had already are no repetition, and those that it no longer has are
     /// retracted, as far as they are `wanted`.
     pub(super) fn settle(
         &mut self,
         index: usize,
-        mut effects: Vec<(Work, usize)>,
-        wanted: impl Fn(&Credit) -> bool,
+        mut effects: Vec<(InputIndex, usize)>,
+        wanted: impl Fn(&Match) -> bool,
     ) {
         let write = &self.ledger.writes[index];
         // A declared call has happened, whatever overwrites it.
-        let (is_view, declared) = (write.output.medium == Medium::View, self.terms.declared.len());
+        let (is_view, declared) = (write.output.medium == Medium::View, self.spec.declared.len());
         let is_bare = write.is_bare_removal();
         if let Some(previous) = write.previous.filter(|_| write.output.record.is_none()) {
-            let held: Vec<_> =
-                self.ledger.writes[previous].credits.extract_if(.., |it| wanted(it)).collect();
-            for credit in held {
-                match effects.iter().position(|it| *it == (credit.work, credit.effect)) {
+            let held: Vec<_> = self.ledger.writes[previous]
+                .matches
+                .extract_if(.., |matched| wanted(matched))
+                .collect();
+            for matched in held {
+                match effects.iter().position(|effect| *effect == (matched.work, matched.effect)) {
                     Some(at) => {
                         tracing::debug!(
-                            work = credit.work,
+                            work = matched.work,
                             "no new effect: the entry had it already"
                         );
                         effects.remove(at);
-                        self.ledger.writes[index].credits.push(credit);
+                        self.ledger.writes[index].matches.push(matched);
                     }
-                    None if is_bare && credit.effect >= declared => {
-                        self.ledger.writes[index].credits.push(credit)
+                    None if is_bare && matched.effect >= declared => {
+                        self.ledger.writes[index].matches.push(matched)
                     }
-                    None if is_view || credit.effect >= declared => self.retract(index, credit),
-                    None => self.ledger.writes[previous].credits.push(credit),
+                    None if is_view || matched.effect >= declared => self.retract(index, matched),
+                    None => self.ledger.writes[previous].matches.push(matched),
                 }
             }
         }
-        effects.into_iter().for_each(|(work, effect)| self.credit(index, work, effect));
+        effects.into_iter().for_each(|(work, effect)| self.add_match(index, work, effect));
     }
 
     /// Returns the effects that complete a record.
-    pub(super) fn owed(&self, work: Work) -> Vec<usize> {
+    pub(super) fn owed(&self, work: InputIndex) -> Vec<usize> {
         match self.ledger.is_waived(work) {
             true => Vec::new(),
-            false => self.terms.owed(&self.judge().class(work)),
+            false => self.spec.owed(&self.judge().class(work)),
         }
     }
 
     /// Returns the number of an input if it is a request of this caller, or an item.
-    pub(super) fn request(&self, work: Work) -> Option<u64> {
+    pub(super) fn request(&self, work: InputIndex) -> Option<u64> {
         let Origin::Numbered(of, number) = &self.ledger.inputs[work].origin else { return None };
         (*of == self.name && !self.is_group()).then_some(*number)
     }
 
-    pub(super) fn credit(&mut self, index: usize, work: Work, effect: usize) {
-        let (owed, is_asked) = (self.owed(work), self.terms.is_asked(effect));
+    pub(super) fn add_match(&mut self, index: usize, work: InputIndex, effect: usize) {
+        let (owed, is_asked) = (self.owed(work), self.spec.is_asked(effect));
         let (write, input) = (&mut self.ledger.writes[index], &mut self.ledger.inputs[work]);
         let (cause, by, output) =
             (write.event, write.output.by.clone(), write.output.record.clone());
-        let credit = Credit { work, effect, receipt: input.receipt(&by, Some(effect)) };
+        let matched = Match { work, effect, receipt: input.receipt(&by, Some(effect)) };
         tracing::debug!(work, input = ?input.origin, effect, "attributed");
-        write.credits.push(credit);
-        credit.receipt.inspect(|it| _ = input.receipts[*it].effects.insert(effect));
+        write.matches.push(matched);
+        matched.receipt.inspect(|receipt| _ = input.receipts[*receipt].effects.insert(effect));
         *input.counts.entry(effect).or_default() += 1;
         if is_asked {
             return;
         }
         let completes = !owed.contains(&effect)
-            || owed.iter().all(|it| input.count(*it) >= input.count(effect));
+            || owed.iter().all(|other| input.count(*other) >= input.count(effect));
         if let Some(request) = self.request(work) {
             return self.emit(
                 None,
@@ -220,28 +222,28 @@ impl Subject {
                 ProgramEvent::Reached { request, hop: effect, by, output },
             );
         }
-        self.emit_about(credit, cause, |Delivery { partition, offset, record }| {
+        self.emit_about(matched, cause, |Delivery { partition, offset, record }| {
             ProgramEvent::Processing { partition, offset, record }
         });
-        self.emit_about(credit, cause, |of| ProgramEvent::Observed { effect, of, output });
+        self.emit_about(matched, cause, |of| ProgramEvent::Observed { effect, of, output });
         if completes && !owed.is_empty() {
-            self.emit_about(credit, cause, processed);
+            self.emit_about(matched, cause, processed);
         }
     }
 
-    pub(super) fn retract(&mut self, index: usize, credit @ Credit { work, effect, .. }: Credit) {
+    pub(super) fn retract(&mut self, index: usize, matched @ Match { work, effect, .. }: Match) {
         let write = &self.ledger.writes[index];
         let (cause, is_lost) = (write.event, matches!(write.output.change, Change::Lost(_)));
         tracing::debug!(work, effect, "retracted: the entry no longer has it");
-        *self.ledger.inputs[work].counts.get_mut(&effect).expect("it was credited") -= 1;
+        *self.ledger.inputs[work].counts.get_mut(&effect).expect("it was counted") -= 1;
         match self.request(work) {
-            _ if self.terms.is_asked(effect) => {}
+            _ if self.spec.is_asked(effect) => {}
             Some(request) => self.emit(
                 None,
                 Some(cause),
                 ProgramEvent::Withdrawn { request, hop: effect, is_lost },
             ),
-            None => self.emit_about(credit, cause, |of| ProgramEvent::Retracted { effect, of }),
+            None => self.emit_about(matched, cause, |of| ProgramEvent::Retracted { effect, of }),
         }
     }
 }

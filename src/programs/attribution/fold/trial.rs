@@ -12,11 +12,9 @@ use rustc_hash::FxHashMap as HashMap;
 
 use super::subject::{Derived, Role, Subject};
 use crate::{
-    declared::Declared,
-    ledger::Origin,
+    judge::{declared::Declared, ledger::Origin, spec::Spec},
     propose::PlantedIds,
     recording::{Fact, FinalLogs, Observation},
-    terms::Terms,
 };
 
 /// The attribution of one trial.
@@ -29,27 +27,27 @@ pub struct Attribution {
 }
 
 impl Attribution {
-    /// Starts the fold for a plan. `terms` has those of its groups and callers that have serial runs. The others need `planted`.
+    /// Starts the fold for a plan. `specs` has those of its groups and callers that have serial runs. The others need `planted`.
     pub fn new(
         plan: &Arc<Plan>,
-        terms: &BTreeMap<String, Arc<Terms>>,
+        specs: &BTreeMap<String, Arc<Spec>>,
         planted: impl FnOnce() -> PlantedIds,
     ) -> Self {
         let (mut subjects, planted) = (Vec::new(), LazyCell::new(planted));
         let subject = |name: &str, role| {
-            let own = terms.get(name).filter(|terms| terms.setup.problem.is_none()).cloned();
-            let terms = own.unwrap_or_else(|| {
-                Arc::new(Terms::hand_written(plan, name, || planted.contract(plan, name)))
+            let own = specs.get(name).filter(|spec| spec.setup.problem.is_none()).cloned();
+            let spec = own.unwrap_or_else(|| {
+                Arc::new(Spec::hand_written(plan, name, || planted.contract(plan, name)))
             });
-            Subject::new(plan, name, role, terms)
+            Subject::new(plan, name, role, spec)
         };
-        for (name, group) in plan.groups.iter().filter(|(_, it)| it.is_program()) {
+        for (name, group) in plan.groups.iter().filter(|(_, group)| group.is_program()) {
             let topics: BTreeSet<Arc<str>> =
                 plan.inputs_of(group).into_iter().map(Into::into).collect();
             let mut subject = subject(name, Role::Group(topics.clone()));
-            subject.machines = group.members.iter().map(|it| it.as_str().into()).collect();
-            subject.reads = &topics | &subject.terms.reads;
-            let is_judged = subject.terms.has_serial_run || !group.effect.is_empty();
+            subject.machines = group.members.iter().map(|member| member.as_str().into()).collect();
+            subject.reads = &topics | &subject.spec.reads;
+            let is_judged = subject.spec.has_serial_run || !group.effect.is_empty();
             subjects.extend(is_judged.then_some(subject));
         }
         for (name, caller) in &plan.callers {
@@ -110,7 +108,7 @@ impl Attribution {
             }
             Fact::Output(output) => {
                 self.has_faults |= matches!(output.change, Change::Rejected(_));
-                let topic = output.record.as_ref().and_then(|it| self.topics.get(it));
+                let topic = output.record.as_ref().and_then(|record| self.topics.get(record));
                 for subject in &mut self.subjects {
                     let _span = tracing::debug_span!("output", of = &*subject.name, event = %event.id, %output).entered();
                     subject.on_output(event, output, topic, self.has_faults);
@@ -134,11 +132,11 @@ impl Attribution {
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.has_bad_record = false);
             }
             Fact::Started => {
-                self.subjects.iter_mut().for_each(|it| it.ledger.on_restart(&event.node));
+                self.subjects.iter_mut().for_each(|subject| subject.ledger.on_restart(&event.node));
             }
             Fact::Fault => self.has_faults = true,
         }
-        self.subjects.iter_mut().flat_map(|it| it.derived.drain(..)).collect()
+        self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }
 
     /// Returns how the required numbers and final values differ from the serial runs so far.
@@ -167,6 +165,6 @@ impl Attribution {
             subject.review();
             subject.conclude(logs, &self.topics);
         }
-        self.subjects.iter_mut().flat_map(|it| it.derived.drain(..)).collect()
+        self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use retrial_plan::ContractPlan;
 
 use super::mask_line;
-use crate::{
+use crate::judge::{
     ids::has_digit,
     items::{MASKED, is_masked, without_indices},
     retries::retries,

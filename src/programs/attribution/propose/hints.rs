@@ -6,10 +6,10 @@ use std::{collections::BTreeSet, sync::Arc};
 use retrial_history::{Field, Medium, Output};
 use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
 
-use crate::{
+use crate::judge::{
     ids::{has_digit, lower_words},
     items::payload,
-    ledger::{Given, last_name},
+    ledger::{Input, last_name},
     serial::SerialRun,
     template::words,
 };
@@ -124,7 +124,7 @@ fn of_file(path: &str) -> Option<&'static str> {
     // The write-ahead log of a store, such as `000004.log`, has the data.
     if name == "*.log" && !is_in(&["log", "logs"]) {
         None
-    } else if extension.is_some_and(|it| it == "log" || it.starts_with("log-"))
+    } else if extension.is_some_and(|extension| extension == "log" || extension.starts_with("log-"))
         || is_in(&["log", "logs"])
     {
         Some(LOG)
@@ -206,7 +206,7 @@ pub(super) fn rejection(
         contract.waiver(&name).is_none().then_some((name, why))
     });
     let mut rejected: Vec<_> = rejected.collect();
-    let status = |(sample, input): (&String, &Given)| {
+    let status = |(sample, input): (&String, &Input)| {
         let own = required.iter().filter(|cause| cause.sample.as_ref() == Some(sample));
         let copied = lower_words(input.content.fields.iter().map(|field| &*field.value));
         let mut values =

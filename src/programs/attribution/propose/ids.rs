@@ -10,10 +10,10 @@ use retrial_history::Content;
 use retrial_plan::{ContractPlan, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
-use crate::{
+use crate::judge::{
+    Judge,
     declared::Declared,
     ids::{Slots, is_time, is_unmistakable, slots, words},
-    judge::Judge,
     ledger::last_name,
     serial::{Class, SerialRun, sizes},
 };
@@ -184,7 +184,7 @@ fn add_short(contract: &mut ContractPlan, candidates: BySample, effects: &[Decla
 /// Returns the line of a contract that gives ids to a sample without any, if this content has words of one of its records.
 pub(crate) fn ids_line(judge: &Judge<'_>, content: &Content) -> Option<String> {
     let written = BTreeSet::from_iter(content.fields.iter().flat_map(|field| words(&field.value)));
-    let contract = &judge.terms.setup.contract;
+    let contract = &judge.spec.setup.contract;
     let foreign =
         (0..judge.ledger.inputs.len()).filter(|work| matches!(judge.class(*work), Class::Other(_)));
     let mut inputs = Vec::from_iter(

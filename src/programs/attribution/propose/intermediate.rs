@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use indexmap::IndexMap;
 
-use crate::{
+use crate::judge::{
     ids::has_digit,
     serial::SerialRun,
+    spec::Destination,
     template::{ANY, MAX_VALUE_BYTES, generalise, has_placeholder, words},
-    terms::Destination,
 };
 
 /// The most values that are listed for one field.

@@ -7,7 +7,7 @@ use retrial_history::Change;
 use retrial_plan::{ContractPlan, Untested};
 
 use super::hints::is_changelog;
-use crate::{ledger::identity, serial::SerialRun};
+use crate::judge::{ledger::identity, serial::SerialRun};
 
 /// Sets [`ContractPlan::merged`]: the compacted changelogs of a program and, if it has one, each topic that gets the same keys
 /// but another number of records at another pace. Such a topic is a question, unless it has the updates of a store.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use retrial_plan::{Alternative, ContractPlan, Untested};
 
-use crate::serial::SerialRun;
+use crate::judge::serial::SerialRun;
 
 /// Permits the destinations that differ only in their host as mirrors of the first, if the runs disagree about which of them a
 /// record reaches, and agree on the sum. The choice may be a bug too, so it is a question.

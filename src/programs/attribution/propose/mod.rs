@@ -49,11 +49,11 @@ pub use self::{
     hints::{hint, looks_like_work},
     ids::PlantedIds,
 };
-use crate::{
+use crate::judge::{
     declared::Declared,
     serial::{Class, SerialRun},
+    spec::{Destination, SerialOutput, Spec},
     template::{Known, has_mask, read_value},
-    terms::{Destination, Match, Terms},
 };
 
 /// A proposed contract.
@@ -71,13 +71,13 @@ pub struct Proposal {
 
 impl Proposal {
     /// Applies it to the first of its serial runs.
-    pub fn into_terms(self, plan: &Plan, name: &str, run: &mut SerialRun) -> Terms {
+    pub fn into_spec(self, plan: &Plan, name: &str, run: &mut SerialRun) -> Spec {
         match self.rejection {
             _ if !self.disagreements.is_empty() => {
-                Terms::breached(Breach::Disagrees(self.disagreements))
+                Spec::breached(Breach::Disagrees(self.disagreements))
             }
-            Some(why) => Terms::failed(why),
-            None => Terms::new(plan, name, self.contract, run),
+            Some(why) => Spec::failed(why),
+            None => Spec::new(plan, name, self.contract, run),
         }
     }
 }
@@ -216,7 +216,7 @@ fn propose_split(
     contract.causes.iter_mut().for_each(|cause| keep_masks(cause, &given.causes));
     // A sample's outputs stay in the order of their names, which no timing changes.
     contract.causes.sort_by_key(|cause| {
-        (cause.sample.is_none(), cause.sample.as_ref().map(|it| (it.len(), it.clone())))
+        (cause.sample.is_none(), cause.sample.as_ref().map(|name| (name.len(), name.clone())))
     });
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
@@ -231,7 +231,7 @@ fn add(
     output: &Arc<str>,
     found: Proposed,
     runs: &[SerialRun; 2],
-) -> Option<Vec<Vec<Match>>> {
+) -> Option<Vec<Vec<SerialOutput>>> {
     let (mut new, name) = (contract.clone(), output.to_string());
     new.background.extend(found.has_background.then(|| name.clone()));
     if !found.causes.is_empty() {

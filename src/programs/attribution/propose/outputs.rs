@@ -9,8 +9,8 @@ use super::{
     hints::{LOG, LOOKUP, is_own_header},
     templates::{Example, templates},
 };
-use crate::{
-    ids::{Work, has_digit, is_time, is_unmistakable},
+use crate::judge::{
+    ids::{InputIndex, has_digit, is_time, is_unmistakable},
     items::{Fields, Layout, MASKED, ORDER_OF, columns, is_masked, without_indices},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun},
@@ -285,7 +285,7 @@ impl Runs<'_> {
     fn pair_entries<'o>(&self, all: &'o [Vec<Observed<'o>>; 2]) -> Result<Pairs<'o>, Obstacle> {
         let entries = |index: usize| {
             let entries = all[index].chunk_by(|one, other| {
-                one.entry.as_ref().map(|it| it.0) == other.entry.as_ref().map(|it| it.0)
+                one.entry.as_ref().map(|entry| entry.0) == other.entry.as_ref().map(|entry| entry.0)
             });
             let described = entries.map(|versions| {
                 let writers: BTreeSet<_> = versions
@@ -575,7 +575,7 @@ fn pair<'o>(
 /// True if the final value of some entry is the work of more than one record. Whether a write to a topic counts is known
 /// only at the end, so a compacted topic is always judged by its state.
 fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
-    let key = |work: Work| {
+    let key = |work: InputIndex| {
         run.ledger.inputs[work]
             .content
             .fields

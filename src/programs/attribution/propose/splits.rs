@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{
+use crate::judge::{
     ids::has_digit,
     serial::{Class, SerialRun},
 };

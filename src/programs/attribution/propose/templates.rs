@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_plan::CausedOutput;
 
 use super::hints::is_secret;
-use crate::{
+use crate::judge::{
     ids::{Slots, has_digit},
     items::{Fields, MASKED, without_indices},
     serial::{Class, Observed, SerialRun},
+    spec::SerialOutput,
     template::{
         Known, MAX_VALUE_BYTES, SERIAL, Template, fill, has_placeholder, increment, is_null,
         map_words, number, read, skeleton, words,
     },
-    terms::Match,
 };
 
 /// The most kinds of output of one sample at one destination. If there are more, their words do not tell them apart.
@@ -95,7 +95,7 @@ pub(super) fn templates(
 }
 
 /// Returns [`CausedOutput::first`], given the first output that matches the rest of it.
-pub(super) fn first(cause: &CausedOutput, output: &Match) -> Template {
+pub(super) fn first(cause: &CausedOutput, output: &SerialOutput) -> Template {
     let listed = output.fields.iter().filter(|(name, _)| {
         cause.sample.is_some()
             && cause.content.get(*name).is_some_and(|pattern| pattern.contains(SERIAL))
@@ -277,7 +277,10 @@ fn choices(kind: &[&Example<'_>], name: &String, at: usize, count: usize) -> Str
         kind.iter().flat_map(|example| [Some(&example.fields), example.other]).map(|fields| {
             let own = words(fields?.get(name)?);
             own.get(at).copied().filter(|word| {
-                own.len() == count && word.chars().all(|it| it.is_alphabetic() || "_-".contains(it))
+                own.len() == count
+                    && word
+                        .chars()
+                        .all(|character| character.is_alphabetic() || "_-".contains(character))
             })
         });
     match values.collect::<Option<BTreeSet<_>>>() {

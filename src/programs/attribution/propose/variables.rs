@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_plan::CausedOutput;
 
-use crate::{
-    ids::{self, Work, is_time},
+use crate::judge::{
+    ids::{self, InputIndex, is_time},
     items::MASKED,
     ledger::last_name,
+    spec::SerialOutput,
     template::{map_words, skeleton, words},
-    terms::Match,
 };
 
 /// The length from which two generated words are not equal by chance.
@@ -26,11 +26,11 @@ struct Place<'m> {
     table: String,
     is_incidental: bool,
     /// What it is for each record.
-    values: BTreeMap<Work, &'m str>,
+    values: BTreeMap<InputIndex, &'m str>,
 }
 
 /// `matches` has the outputs of a serial run, by the index of their cause.
-pub(super) fn add(causes: &mut [CausedOutput], matches: &BTreeMap<usize, Vec<Match>>) {
+pub(super) fn add(causes: &mut [CausedOutput], matches: &BTreeMap<usize, Vec<SerialOutput>>) {
     let mut places = Vec::from_iter(
         matches.iter().flat_map(|(index, matches)| places(*index, &causes[*index], matches)),
     );
@@ -60,7 +60,7 @@ pub(super) fn add(causes: &mut [CausedOutput], matches: &BTreeMap<usize, Vec<Mat
 }
 
 /// Returns those that are another for each record. The id of a trace may be new in each attempt, and refers to nothing.
-fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [Match]) -> Vec<Place<'m>> {
+fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -> Vec<Place<'m>> {
     let is_tracing =
         |field: &str| ["trace", "span", "b3"].iter().any(|mark| last_name(field).contains(mark));
     let masked = cause.content.iter().filter(|(field, _)| !is_tracing(field)).flat_map(
@@ -70,7 +70,7 @@ fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [Match]) -> Vec<P
         },
     );
     let places = masked.filter_map(|(field, pattern, word)| {
-        let values = matches.iter().map(|Match { work, item, .. }| {
+        let values = matches.iter().map(|SerialOutput { work, item, .. }| {
             let value =
                 item.fields.get(field).filter(|value| skeleton(value) == skeleton(pattern))?;
             Some((*work, words(value)[word])).filter(|_| !item.named.is_empty())

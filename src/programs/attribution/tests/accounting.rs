@@ -4,7 +4,7 @@ use proptest::{prelude::*, sample::select};
 use retrial_plan::Guarantee;
 
 use super::*;
-use crate::repeats::is_reachable;
+use crate::judge::repeats::is_reachable;
 
 const ALL: &[u64] = &[0, 1, 2, 3];
 
@@ -81,9 +81,9 @@ proptest! {
         (sink, wrong, times) in (select(&SINKS[..5]), wrong(), 1..3_usize),
     ) {
         let program = |record, _| write(sink, RIGHT, record);
-        let terms = Arc::new(terms(&proposal(&plan(""), program).contract, program));
+        let spec = Arc::new(spec(&proposal(&plan(""), program).contract, program));
         let rest = format!("3; {}", write(sink, &wrong, 3)).repeat(times);
-        let events = fold(&plan(""), Some(&terms), &(steps(program, &ALL[..3], 0) + &rest));
+        let events = fold(&plan(""), Some(&spec), &(steps(program, &ALL[..3], 0) + &rest));
         let is_reported = |kind: &Deviation| events.iter().any(|event| match event {
             ProgramEvent::Deviated { how, .. } => how == kind,
             ProgramEvent::Asked(question) => question.concerns(*kind, None),
@@ -192,10 +192,10 @@ fn a_record_has_its_own_share_of_a_count_that_is_flushed_for_several() {
 #[test]
 fn a_refund_is_shown_with_its_content_until_the_contract_waives_it() {
     let program: Program = |record, _| write("POST", RIGHT, record);
-    let terms = Arc::new(terms(&proposal(&plan(""), program).contract, program));
+    let spec = Arc::new(spec(&proposal(&plan(""), program).contract, program));
     for sink in ["POST", "spare"] {
         let refund = format!("fault; {sink} id=order-3 sku=lamp amount=-25");
-        let events = fold(&plan(""), Some(&terms), &(steps(program, ALL, 0) + &refund));
+        let events = fold(&plan(""), Some(&spec), &(steps(program, ALL, 0) + &refund));
         let last = format!("{:?}", events.last());
         assert!(last.contains("Unexpected") && last.contains("amount=-25"), "{last}");
         let waiver = format!("waive.'further writes to {sink}' = 'refunds'");

@@ -23,7 +23,7 @@ pub(super) struct Recorded {
     /// The last two of those runs are added to them.
     pub trials: Vec<Trial>,
     #[serde(skip)]
-    pub terms: BTreeMap<String, Arc<Terms>>,
+    pub specs: BTreeMap<String, Arc<Spec>>,
 }
 
 #[derive(Clone, Deserialize)]
@@ -112,9 +112,9 @@ impl Recorded {
             let read = |run: usize| SerialRun::of(&self.runs[run], plan, name);
             let mut runs = [read(0), read(1)];
             let proposal = propose(plan, name, planted, &mut runs, || read(2));
-            (name.clone(), Arc::new(proposal.into_terms(plan, name, &mut runs[0])))
+            (name.clone(), Arc::new(proposal.into_spec(plan, name, &mut runs[0])))
         });
-        self.terms = all.collect();
+        self.specs = all.collect();
         for (variant, run) in ["second run", "backlog"].into_iter().zip(&self.runs[1..]) {
             let copies = run.aborted.keys().map(|record| (record.clone(), 0)).collect();
             self.trials.push(Trial {
@@ -129,18 +129,18 @@ impl Recorded {
 
     /// Returns the verdict on all groups and callers. Like the checkers, it counts the events that the judge derives.
     pub fn judge(&self, trial: &Trial) -> Verdict {
-        let mut attribution = Attribution::new(&trial.plan, &self.terms, || self.planted.clone());
+        let mut attribution = Attribution::new(&trial.plan, &self.specs, || self.planted.clone());
         let observations = trial.recording.observations.iter();
         let mut derived =
             Vec::from_iter(observations.flat_map(|observed| attribution.apply(observed)));
         derived.extend(attribution.finish(&trial.logs));
         let mut verdict = Verdict::default();
-        for (name, terms) in &self.terms {
-            if terms.setup.problem.is_some() {
-                verdict.unknown.clone_from(&terms.setup.problem);
+        for (name, spec) in &self.specs {
+            if spec.setup.problem.is_some() {
+                verdict.unknown.clone_from(&spec.setup.problem);
                 continue;
             }
-            let mut tally = Tally::new(trial, name, terms);
+            let mut tally = Tally::new(trial, name, spec);
             let own = derived.iter().filter(|derived| is_of(trial, name, &derived.node));
             own.for_each(|derived| tally.add(&derived.event, &mut verdict));
             tally.conclude(&mut verdict);
@@ -164,7 +164,7 @@ fn id(record: &RecordId) -> InputId {
 struct Tally<'t> {
     trial: &'t Trial,
     name: &'t str,
-    terms: &'t Terms,
+    spec: &'t Spec,
     expected: BTreeMap<InputId, Option<&'t Vec<usize>>>,
     waived: BTreeSet<InputId>,
     /// The input that each record in a retry topic continues.
@@ -173,8 +173,8 @@ struct Tally<'t> {
 }
 
 impl<'t> Tally<'t> {
-    fn new(trial: &'t Trial, name: &'t str, terms: &'t Terms) -> Self {
-        let (setup, mut expected, mut waived) = (&terms.setup, BTreeMap::new(), BTreeSet::new());
+    fn new(trial: &'t Trial, name: &'t str, spec: &'t Spec) -> Self {
+        let (setup, mut expected, mut waived) = (&spec.setup, BTreeMap::new(), BTreeSet::new());
         let reads = |topic| {
             trial.recording.groups.get(name).is_some_and(|group| group.inputs.contains(topic))
         };
@@ -200,7 +200,7 @@ impl<'t> Tally<'t> {
         Tally {
             trial,
             name,
-            terms,
+            spec,
             expected,
             waived,
             originals: BTreeMap::new(),
@@ -229,7 +229,7 @@ impl<'t> Tally<'t> {
             ProgramEvent::Reached { request, hop, output, .. } => {
                 let name = Arc::from(self.name);
                 count((Arc::clone(&name), *request), *hop, copies(output));
-                let owed = self.terms.setup.owed_by(&name, *request);
+                let owed = self.spec.setup.owed_by(&name, *request);
                 if copies(output) > 0 && owed.is_some_and(|owed| owed.contains(hop)) {
                     self.expected.insert((name, *request), owed);
                 }
@@ -240,7 +240,7 @@ impl<'t> Tally<'t> {
             ProgramEvent::Forwarded { of, copy } => _ = self.originals.insert(id(copy), input(of)),
             ProgramEvent::Repeats { of, first } => _ = self.originals.insert(input(of), id(first)),
             ProgramEvent::Classified { record, class } => {
-                self.expected.insert(id(record), self.terms.setup.owed_by_topic.get(class));
+                self.expected.insert(id(record), self.spec.setup.owed_by_topic.get(class));
             }
             ProgramEvent::Waived { record, .. } => _ = self.waived.insert(id(record)),
             ProgramEvent::Deviated { how, what, .. } => {
@@ -265,9 +265,9 @@ impl<'t> Tally<'t> {
 
     fn conclude(&self, verdict: &mut Verdict) {
         let declared =
-            self.terms.declared.iter().enumerate().filter(|(_, entry)| entry.is_alternative);
+            self.spec.declared.iter().enumerate().filter(|(_, entry)| entry.is_alternative);
         let alternatives =
-            Vec::from_iter(declared.map(|(effect, _)| effect).chain([self.terms.alternative()]));
+            Vec::from_iter(declared.map(|(effect, _)| effect).chain([self.spec.alternative()]));
         for (input, owed) in &self.expected {
             let is_due = !self.waived.contains(input) && !self.originals.contains_key(input);
             let Some(owed) = owed.filter(|owed| is_due && !owed.is_empty()) else { continue };
@@ -289,11 +289,11 @@ impl<'t> Tally<'t> {
 fn recorded_trials_keep_their_verdicts_and_agree_with_the_ledgers() {
     let reports = in_parallel(&CORPUS, |program| {
         let (mut text, mut wrong) = (format!("{}\n", program.name), Vec::new());
-        for (name, terms) in &program.terms {
+        for (name, spec) in &program.specs {
             text.extend(
-                terms.setup.untested.iter().map(|question| format!("  {}\n", question.answer)),
+                spec.setup.untested.iter().map(|question| format!("  {}\n", question.answer)),
             );
-            let contract = [(name.clone(), terms.setup.contract.clone())].into();
+            let contract = [(name.clone(), spec.setup.contract.clone())].into();
             text.extend(
                 selection().map(|_| contracts(&Plan { contract, ..Plan::clone(&program.plan) })),
             );

@@ -19,8 +19,8 @@ use retrial_scenario::{Scenario, contracts};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::{
-    Attribution, FinalLogs, Observation, PlantedIds, Proposal, Recording, SerialRun, Terms,
-    ids::Ids, propose,
+    Attribution, FinalLogs, Observation, PlantedIds, Proposal, Recording, SerialRun, Spec,
+    judge::ids::Ids, propose,
 };
 
 fn plan(keys: &str) -> Arc<Plan> {
@@ -177,9 +177,9 @@ fn saved(contract: &ContractPlan) -> Arc<Plan> {
 }
 
 /// Applies a contract to a further serial run, after it has been saved and loaded.
-fn terms(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Terms {
+fn spec(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Spec {
     let plan = saved(contract);
-    Terms::new(
+    Spec::new(
         &plan,
         "billing",
         plan.contract["billing"].clone(),
@@ -187,10 +187,10 @@ fn terms(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Terms
     )
 }
 
-fn fold(plan: &Arc<Plan>, terms: Option<&Arc<Terms>>, steps: &str) -> Vec<ProgramEvent> {
+fn fold(plan: &Arc<Plan>, spec: Option<&Arc<Spec>>, steps: &str) -> Vec<ProgramEvent> {
     let mut attribution = Attribution::new(
         plan,
-        &terms.map(|it| ("billing".into(), Arc::clone(it))).into_iter().collect(),
+        &spec.map(|it| ("billing".into(), Arc::clone(it))).into_iter().collect(),
         || planted(plan),
     );
     let derived: Vec<_> = history(plan, steps)
@@ -219,10 +219,10 @@ fn judge_with(
     rest: &str,
 ) -> String {
     let plan = plan(&format!("[contract.billing]\n{lines}"));
-    let terms = Arc::new(terms(&proposal(&plan, program).contract, program));
-    assert_eq!(terms.setup.problem, None);
+    let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+    assert_eq!(spec.setup.problem, None);
     let (mut counts, mut found) = (BTreeMap::<_, i32>::new(), Vec::new());
-    for event in fold(&plan, Some(&terms), &(steps(program, done, 400) + rest)) {
+    for event in fold(&plan, Some(&spec), &(steps(program, done, 400) + rest)) {
         match event {
             ProgramEvent::Observed { effect, of, .. } => {
                 *counts.entry((of.offset.0 as u64, effect)).or_default() += 1
@@ -238,9 +238,9 @@ fn judge_with(
             _ => {}
         }
     }
-    for ((_, number), owed) in &terms.setup.owed {
+    for ((_, number), owed) in &spec.setup.owed {
         let count = |effect: &usize| counts.get(&(*number, *effect)).copied().unwrap_or(0);
-        let is_lost = count(&terms.alternative()) == 0 && owed.iter().any(|it| count(it) == 0);
+        let is_lost = count(&spec.alternative()) == 0 && owed.iter().any(|it| count(it) == 0);
         found.extend(is_lost.then(|| format!("lost {number}")));
         found.extend(owed.iter().any(|it| count(it) > 1).then(|| format!("twice {number}")));
     }
@@ -321,7 +321,7 @@ fn other_content_pays_for_nothing_unless_it_is_masked() {
     let invoice: Program = |i, _| format!("POST total=25 lines[0].id=order-{i}");
     assert_eq!(judge(invoice, &[0, 1, 2], "3; POST total=0 lines[0].id=order-3"), "lost 3");
     let standing =
-        terms(&proposal(&plan(""), CHARGE).contract, CHARGE).setup.outputs[0].standing.clone();
+        spec(&proposal(&plan(""), CHARGE).contract, CHARGE).setup.outputs[0].standing.clone();
     assert!(matches!(standing, Standing::Judged { masked, .. } if masked == ["value.at"]));
 }
 
@@ -378,7 +378,7 @@ fn an_update_keeps_a_mask_in_the_content_and_a_misspelt_id_is_a_difference() {
     assert_eq!(proposal(&outdated, CHARGE).contract, contract);
     contract.ids["shop"].push("value.idd".into());
     let expected = Breach::Differs(vec!["gone: the id value.idd of shop".into()]);
-    assert_eq!(terms(&contract, CHARGE).setup.breach, Some(expected));
+    assert_eq!(spec(&contract, CHARGE).setup.breach, Some(expected));
 }
 
 #[test]
@@ -398,7 +398,7 @@ fn an_edit_of_a_computed_value_or_of_a_header_is_a_difference() {
     let listed = ["price", "text"];
     assert!(!format!("{contract:?}").contains("hunter"));
     assert_eq!(Vec::from_iter(contract.causes[0].first.keys()), listed);
-    let difference = |factor, text, header| match terms(&contract, program(factor, text, header))
+    let difference = |factor, text, header| match spec(&contract, program(factor, text, header))
         .setup
         .breach
         .clone()
@@ -421,7 +421,7 @@ fn an_edit_of_a_computed_value_or_of_a_header_is_a_difference() {
 #[test]
 fn a_general_contract_judges_a_record_that_the_serial_run_does_not_have() {
     let is_general =
-        |program: Program| terms(&proposal(&plan(""), program).contract, program).setup.is_general;
+        |program: Program| spec(&proposal(&plan(""), program).contract, program).setup.is_general;
     let keyed: Program = |i, _| format!("POST id=order-{i} !idempotency-key=for-order-{i}");
     assert!(is_general(keyed));
     assert_eq!(judge(keyed, &[0, 1, 2, 3, 9], ""), "");
@@ -498,8 +498,8 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
             propose(&plan, "billing", &planted(&plan), &mut runs, || {
                 run(&plan, program, &all, 300)
             });
-        let terms = Terms::new(&plan, "billing", contract, &mut runs[0]);
-        terms.setup.untested.iter().map(|question| question.answer.clone()).collect::<String>()
+        let spec = Spec::new(&plan, "billing", contract, &mut runs[0]);
+        spec.setup.untested.iter().map(|question| question.answer.clone()).collect::<String>()
     };
     let rounded: Program = |i, _| format!("audit id=order-{i}; prices/0 sku=lamp price=25");
     let answer = untested(rounded, "");
@@ -637,9 +637,9 @@ fn a_saved_contract_shows_what_an_edit_has_changed() {
             "new: mail of shop",
         ),
     ];
-    assert_eq!(terms(&contract, program).setup.breach, None);
+    assert_eq!(spec(&contract, program).setup.breach, None);
     for (edited, expected) in edits {
-        let breach = terms(&contract, edited).setup.breach.clone();
+        let breach = spec(&contract, edited).setup.breach.clone();
         assert!(
             matches!(&breach, Some(Breach::Differs(lines)) if lines.len() == 1 && lines[0].starts_with(expected)),
             "{expected}: {breach:?}"
@@ -664,7 +664,7 @@ fn what_cannot_be_judged_is_said() {
     let said = |lines: &str, program: Program| {
         let Proposal { contract, disagreements, rejection, .. } =
             proposal(&plan(&format!("[contract.billing]\n{lines}")), program);
-        let setup = terms(&contract, program).setup;
+        let setup = spec(&contract, program).setup;
         let unjudged = setup.outputs.iter().find_map(|output| match &output.standing {
             Standing::NotJudged(why) => Some(why.clone()),
             _ => None,
@@ -832,8 +832,8 @@ fn another_program_undoes_work_unless_it_writes_last_in_the_serial_run_too() {
         )
     };
     let is_undone = |program: Program| {
-        let terms = Arc::new(terms(&proposal(&plan(""), program).contract, program));
-        let events = fold(&plan(""), Some(&terms), &(steps(program, &[0, 1, 2, 3], 0) + reset));
+        let spec = Arc::new(spec(&proposal(&plan(""), program).contract, program));
+        let events = fold(&plan(""), Some(&spec), &(steps(program, &[0, 1, 2, 3], 0) + reset));
         events.iter().any(|event| matches!(event, ProgramEvent::Retracted { .. }))
     };
     assert!(is_undone(last) && !is_undone(first));

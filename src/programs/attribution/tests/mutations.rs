@@ -96,7 +96,7 @@ impl Target<'_> {
         let all = outputs.iter().filter_map(|&(at, output)| {
             let group = trial.plan.group_of(&output.by).map(|(name, _)| name.to_string());
             let contract = &program
-                .terms
+                .specs
                 .get(group.as_ref().or(trial.plan.callers.keys().next())?)?
                 .setup
                 .contract;

@@ -3,8 +3,8 @@
 use super::*;
 
 fn untested(program: Program) -> Vec<String> {
-    let terms = terms(&proposal(&plan(""), program).contract, program);
-    terms.setup.untested.iter().map(|question| question.answer.clone()).collect()
+    let spec = spec(&proposal(&plan(""), program).contract, program);
+    spec.setup.untested.iter().map(|question| question.answer.clone()).collect()
 }
 
 #[test]
@@ -86,9 +86,8 @@ fn a_missing_record_beside_a_changelog_is_a_question_unless_it_is_an_update_of_t
                 false => format!("{update}; topic~mails key=key-{key} value={}", record(number)),
             }
         };
-        let terms = terms(&proposal(&plan(""), program).contract, program);
-        terms
-            .setup
+        let spec = spec(&proposal(&plan(""), program).contract, program);
+        spec.setup
             .untested
             .iter()
             .any(|question| question.answer.contains("intermediate records in topic mails"))
@@ -103,12 +102,12 @@ fn a_wrong_total_without_an_id_is_compared_with_the_record_whose_turn_it_is() {
     let total: Program =
         |number, _| format!("POST key=key-{} total={}", number % 2, 25 + 25 * (number / 2));
     let plan = plan("");
-    let mut terms = terms(&proposal(&plan, total).contract, total);
+    let mut spec = spec(&proposal(&plan, total).contract, total);
     // These records differ in more than their ids, so the serial run does not show that.
-    Arc::make_mut(&mut terms.setup).stateful = vec!["POST".into()];
-    let terms = Arc::new(terms);
+    Arc::make_mut(&mut spec.setup).stateful = vec!["POST".into()];
+    let spec = Arc::new(spec);
     let differences = |rest: &str| {
-        let events = fold(&plan, Some(&terms), &(steps(total, &[1, 3], 400) + rest));
+        let events = fold(&plan, Some(&spec), &(steps(total, &[1, 3], 400) + rest));
         Vec::from_iter(events.into_iter().filter_map(|event| match event {
             ProgramEvent::Differed { of, how } => Some(format!("{}: {how}", of.offset)),
             _ => None,

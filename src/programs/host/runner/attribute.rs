@@ -8,7 +8,7 @@ use retrial_history::{Deviation, Event, History, Recorder, Watcher};
 use retrial_model::Model;
 use retrial_plan::Plan;
 
-use super::{planted::planted_ids, serial::AllTerms};
+use super::{planted::planted_ids, serial::Specs};
 
 pub(super) struct Attributor {
     attribution: Lock<Attribution>,
@@ -25,8 +25,8 @@ pub(super) struct Attributor {
 impl Attributor {
     /// Begins to watch the history; `None` if the plan has nothing to attribute. It must be the first watcher, so that a
     /// step which an output triggers finds the work done.
-    pub fn watch(plan: &Arc<Plan>, terms: &AllTerms, recorder: &Recorder) -> Option<Arc<Self>> {
-        let attribution = Attribution::new(plan, terms, || planted_ids(plan));
+    pub fn watch(plan: &Arc<Plan>, specs: &Specs, recorder: &Recorder) -> Option<Arc<Self>> {
+        let attribution = Attribution::new(plan, specs, || planted_ids(plan));
         let attribution = Lock::new(Some(attribution).filter(|it| !it.is_empty())?);
         let this = Arc::new(Attributor {
             attribution,

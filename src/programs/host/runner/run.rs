@@ -19,7 +19,7 @@ use retrial_trial::run_trial;
 use retrial_verdicts::Trial;
 
 use super::drive::{LateServers, Seen, Stage, Surroundings, drive};
-use super::serial::{AllTerms, Learnt, learnt};
+use super::serial::{Learnt, Specs, learnt};
 use super::{
     attribute::Attributor,
     snapshot::{Snapshot, snapshot},
@@ -97,8 +97,8 @@ fn run_on_new_thread(
 ) -> (Trial, Vec<Message>, Observations) {
     install();
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
-    let Learnt { terms, caches, file, .. } = learnt(plan, run_serially);
-    let mode = Mode { terms, caches, snapshot: snapshot(plan, run_commands), ..mode };
+    let Learnt { specs, caches, file, .. } = learnt(plan, run_serially);
+    let mode = Mode { specs, caches, snapshot: snapshot(plan, run_commands), ..mode };
     let plan = expand(plan, seed, |calm| run_trial(calm, None, seed).history);
     let file = file.filter(|_| mode.inspector.is_none());
     let result = spawn(&plan, variant, seed, options, mode);
@@ -130,19 +130,19 @@ fn run_commands(plan: &Arc<Plan>, seed: u64, stage: Stage) -> (Trial, Observatio
 
 /// Describes a plan as the histories of its trials do. It makes the serial runs that the plan needs, unless they are cached.
 pub fn setup_of(plan: &Plan) -> Setup {
-    setup_with(plan, &learnt(plan, run_serially).terms)
+    setup_with(plan, &learnt(plan, run_serially).specs)
 }
 
-fn setup_with(plan: &Plan, terms: &AllTerms) -> Setup {
+fn setup_with(plan: &Plan, specs: &Specs) -> Setup {
     let mut setup = setup(plan);
-    terms.iter().for_each(|(name, it)| it.describe(name, &mut setup));
+    specs.iter().for_each(|(name, it)| it.describe(name, &mut setup));
     setup
 }
 
 /// What a trial needs besides its plan and its world.
 #[derive(Default)]
 struct Mode {
-    terms: AllTerms,
+    specs: Specs,
     caches: StartCaches,
     /// Set if the trial is itself a serial run.
     schedule: Option<Schedule>,
@@ -159,12 +159,12 @@ fn spawn(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    Mode { terms, caches, schedule, is_traced, snapshot, stage, late, inspector }: Mode,
+    Mode { specs, caches, schedule, is_traced, snapshot, stage, late, inspector }: Mode,
 ) -> (Trial, Vec<Message>, Observations) {
     let tuning = Tuning::new(plan, caches).map_err(|error| ("trial".into(), error.to_string()));
     on_new_thread(plan, seed, || {
-        let recorder = Recorder::new(setup_with(plan, &terms));
-        let attributor = Attributor::watch(plan, &terms, &recorder);
+        let recorder = Recorder::new(setup_with(plan, &specs));
+        let attributor = Attributor::watch(plan, &specs, &recorder);
         if is_traced {
             recorder.keep_system_log();
         }

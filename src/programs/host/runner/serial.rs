@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use retrial_attribution::{Inconclusive, SerialRun, Terms, propose};
+use retrial_attribution::{Inconclusive, SerialRun, Spec, propose};
 use retrial_env::WallTime;
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
@@ -26,12 +26,12 @@ use super::{attribute::recording, corpus, memo::Memo, planted::planted_ids};
 use retrial_trial::plugin::Schedule;
 
 /// By group or caller.
-pub(super) type AllTerms = BTreeMap<String, Arc<Terms>>;
+pub(super) type Specs = BTreeMap<String, Arc<Spec>>;
 
 /// What all trials of a plan take from its serial runs.
 #[derive(Clone, Default)]
 pub(super) struct Learnt {
-    pub terms: AllTerms,
+    pub specs: Specs,
     pub caches: StartCaches,
     /// What remains inconclusive at either pace.
     pub irregular: Vec<(String, Inconclusive)>,
@@ -128,9 +128,9 @@ fn training_plan(plan: &Plan) -> Plan {
 
 fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
     let failed = |why: String| Learnt {
-        terms: names
+        specs: names
             .iter()
-            .map(|name| (name.clone(), Arc::new(Terms::failed(why.clone()))))
+            .map(|name| (name.clone(), Arc::new(Spec::failed(why.clone()))))
             .collect(),
         ..Learnt::default()
     };
@@ -180,14 +180,14 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         };
         let second = LazyCell::new(|| trial(plan, true, (silence.mul_f64(1.3), tail), &caches));
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
-        let (mut all, mut inconclusive) = (AllTerms::new(), Vec::new());
+        let (mut all, mut inconclusive) = (Specs::new(), Vec::new());
         for name in names {
             let read = |trial: &Trial| SerialRun::of(&recording(&trial.history, plan), plan, name);
             let of_second = || saved(name).is_none().then(|| failure(&second, name)).flatten();
-            let terms = match (failure(&first, name).or_else(of_second), saved(name)) {
-                (Some(terms), _) => terms,
+            let spec = match (failure(&first, name).or_else(of_second), saved(name)) {
+                (Some(spec), _) => spec,
                 (None, Some(contract)) => {
-                    Terms::new(plan, name, contract.clone(), &mut read(&first))
+                    Spec::new(plan, name, contract.clone(), &mut read(&first))
                 }
                 (None, None) => {
                     let mut runs = [read(&first), read(&second)];
@@ -195,13 +195,13 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                     inconclusive
                         .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
                     proposal.contract.slow = slow;
-                    proposal.into_terms(plan, name, &mut runs[0])
+                    proposal.into_spec(plan, name, &mut runs[0])
                 }
             };
-            all.insert(name.clone(), Arc::new(terms));
+            all.insert(name.clone(), Arc::new(spec));
         }
         let file = corpus::save_serial(plan, names, || [&first, &second, &backlog]);
-        Learnt { terms: all, caches: caches.clone(), irregular: inconclusive, file }
+        Learnt { specs: all, caches: caches.clone(), irregular: inconclusive, file }
     };
     let usual = at_pace(is_slow);
     let irregular = &usual.irregular;
@@ -288,11 +288,10 @@ fn order(plan: &Plan, is_shuffled: bool) -> Vec<(String, u64)> {
     timed.into_iter().map(|it| it.1).collect()
 }
 
-/// Returns the terms of a run that does not show what each input causes: it did not finish, or the program failed or missed
+/// Returns the spec of a run that does not show what each input causes: it did not finish, or the program failed or missed
 /// an input.
-fn failure(trial: &Trial, group: &str) -> Option<Terms> {
-    let failed =
-        |why: String| Terms::failed(format!("its serial run without faults failed: {why}"));
+fn failure(trial: &Trial, group: &str) -> Option<Spec> {
+    let failed = |why: String| Spec::failed(format!("its serial run without faults failed: {why}"));
     match &trial.end {
         TrialEnd::Finished | TrialEnd::Broken(_) => {}
         TrialEnd::NoProgress { what } => return Some(failed(what.clone())),
@@ -340,7 +339,7 @@ fn failure(trial: &Trial, group: &str) -> Option<Terms> {
                 0 if *records > 0 => {
                     Some(failed(format!("{what}. See its output with `retrial run --logs`")))
                 }
-                _ if received < *records => Some(Terms::breached(Breach::Misses(vec![what]))),
+                _ if received < *records => Some(Spec::breached(Breach::Misses(vec![what]))),
                 _ => None,
             }
         })

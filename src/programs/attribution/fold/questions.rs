@@ -10,12 +10,14 @@ use retrial_history::{Change, Deviation, EventId, Medium, OutputSetup, Question,
 use retrial_plan::{ContractPlan, Untested};
 
 use crate::{
-    ids::Work,
-    judge::Judge,
-    ledger::{Assumption, Origin, Write},
+    judge::{
+        Judge,
+        ids::InputIndex,
+        ledger::{Assumption, Origin, Write},
+        spec::Destination,
+        unexpected::is_waived,
+    },
     recording::FinalLogs,
-    terms::Destination,
-    unexpected::is_waived,
 };
 
 /// A question, with the event that shows it.
@@ -27,7 +29,7 @@ pub(crate) struct Questions<'q> {
     of: &'q Arc<str>,
     logs: &'q FinalLogs,
     /// How often each input has each effect at the end, without any assumption.
-    certain: BTreeMap<(Work, usize), usize>,
+    certain: BTreeMap<(InputIndex, usize), usize>,
     /// The assumptions under which it has further ones, each with its write.
     assumed: Vec<(&'q Write, &'q Assumption)>,
 }
@@ -37,8 +39,8 @@ impl<'q> Questions<'q> {
         let (mut certain, mut assumed) = (BTreeMap::new(), Vec::new());
         for write in &judge.ledger.writes {
             let copies = write.copies(logs);
-            for credit in write.credits.iter().filter(|_| copies > 0) {
-                let key = (credit.work, credit.effect);
+            for matched in write.matches.iter().filter(|_| copies > 0) {
+                let key = (matched.work, matched.effect);
                 match write.assumptions.iter().find(|assumed| (assumed.work, assumed.effect) == key)
                 {
                     Some(assumption) => assumed.push((write, assumption)),
@@ -83,23 +85,23 @@ impl<'q> Questions<'q> {
         (Some(*event), self.ask(Deviation::Unexpected, outputs, what, answer))
     }
 
-    fn count(&self, work: Work, effect: usize) -> usize {
+    fn count(&self, work: InputIndex, effect: usize) -> usize {
         self.certain.get(&(work, effect)).copied().unwrap_or(0)
     }
 
-    fn is_assumed(&self, work: Work, effect: usize) -> bool {
+    fn is_assumed(&self, work: InputIndex, effect: usize) -> bool {
         self.assumed.iter().any(|(_, assumed)| (assumed.work, assumed.effect) == (work, effect))
     }
 
     /// Returns the destinations at which an input lacks one of these effects, or has a share in a total.
     fn lacking(
         &self,
-        work: Work,
+        work: InputIndex,
         is_wanted: impl Fn(usize) -> bool,
         with_totals: bool,
     ) -> Vec<Arc<str>> {
         let class = self.judge.class(work);
-        let lacking = self.judge.terms.required().filter(|destination| {
+        let lacking = self.judge.spec.required().filter(|destination| {
             destination
                 .effects(&class)
                 .any(|effect| is_wanted(effect) && self.count(work, effect) == 0)
@@ -119,21 +121,21 @@ impl<'q> Questions<'q> {
     }
 
     fn of_assumptions(&self) -> impl Iterator<Item = Asked> {
-        let Judge { terms, ledger, .. } = self.judge;
+        let Judge { spec, ledger, .. } = self.judge;
         self.assumed.iter().filter_map(|(write, Assumption { work, effect, how, answer })| {
             // A rejected record may be put aside like a malformed one. A call may do anything with it.
             let is_put_aside = ledger.inputs[*work].rejection.is_none()
                 || (write.output.record.is_some()
-                    && !terms.destinations.contains_key(&write.output.destination));
-            if (ledger.is_waived(*work) && is_put_aside) || terms.is_asked(*effect) {
+                    && !spec.destinations.contains_key(&write.output.destination));
+            if (ledger.is_waived(*work) && is_put_aside) || spec.is_asked(*effect) {
                 return None;
             }
-            let is_whole = *effect == terms.alternative();
+            let is_whole = *effect == spec.alternative();
             let lacking = self.lacking(*work, |owed| is_whole || owed == *effect, is_whole);
-            let owed = terms.owed(&self.judge.class(*work));
+            let owed = spec.owed(&self.judge.class(*work));
             let is_incomplete =
                 is_whole && owed.iter().any(|effect| self.count(*work, *effect) == 0);
-            let is_excused = self.count(*work, terms.alternative()) > 0;
+            let is_excused = self.count(*work, spec.alternative()) > 0;
             if is_excused || (lacking.is_empty() && !is_incomplete) {
                 let is_open = !is_waived(self.judge, &write.output.destination);
                 return is_open.then(|| self.unexpected(write, answer.clone()));
@@ -149,9 +151,9 @@ impl<'q> Questions<'q> {
     }
 
     /// True if an input has all of its required outputs. Otherwise it is lost or diverted anyway.
-    fn is_complete(&self, work: Work) -> bool {
+    fn is_complete(&self, work: InputIndex) -> bool {
         let (input, class) = (&self.judge.ledger.inputs[work], self.judge.class(work));
-        let owed = self.judge.terms.owed(&class);
+        let owed = self.judge.spec.owed(&class);
         let is_due = match &input.origin {
             Origin::Numbered(..) if input.receipts.is_empty() => {
                 input.is_accepted || !owed.is_empty()
@@ -170,10 +172,10 @@ impl<'q> Questions<'q> {
     }
 
     /// Asks about the outputs with a proposed waiver that a complete input lacks, or has twice.
-    pub fn of_waivers(&self, work: Work) -> Vec<Asked> {
+    pub fn of_waivers(&self, work: InputIndex) -> Vec<Asked> {
         let (input, class) = (&self.judge.ledger.inputs[work], self.judge.class(work));
         let mut all = Vec::new();
-        for destination in self.judge.terms.destinations.values() {
+        for destination in self.judge.spec.destinations.values() {
             let Some(reason) = destination.asked.as_ref().filter(|_| self.is_complete(work)) else {
                 continue;
             };
@@ -194,13 +196,13 @@ impl<'q> Questions<'q> {
     }
 
     /// Asks about the further outputs that an input lacks, after a service has rejected one of them for good.
-    fn of_rejection(&self, work: Work) -> Option<Asked> {
+    fn of_rejection(&self, work: InputIndex) -> Option<Asked> {
         let input = &self.judge.ledger.inputs[work];
         let (by, rejected) = input.rejection.as_ref()?;
         let name = Untested::Rejection(by).to_string();
         let lacking = self.lacking(work, |effect| !rejected.contains(&effect), false);
-        let alternative = self.judge.terms.alternative();
-        let is_excused = self.judge.terms.setup.contract.waiver(&name).is_some()
+        let alternative = self.judge.spec.alternative();
+        let is_excused = self.judge.spec.setup.contract.waiver(&name).is_some()
             || self.count(work, alternative) > 0
             || self.is_assumed(work, alternative);
         if is_excused || lacking.is_empty() {
@@ -216,20 +218,20 @@ impl<'q> Questions<'q> {
 
     /// Asks about an output that the contract lacks, and that follows its complete input later than serial runs wait.
     fn of_late_output(&self) -> Option<Asked> {
-        let Judge { ledger, terms, plan, .. } = self.judge;
+        let Judge { ledger, spec, plan, .. } = self.judge;
         // During a fault, such an output may have been taken for an alternative.
-        let credits = ledger
+        let matches = ledger
             .writes
             .iter()
             .filter(|write| write.assumptions.is_empty())
-            .flat_map(|write| write.credits.iter().map(|credit| (credit.work, write.at)));
-        let completed: BTreeMap<Work, u64> = credits.collect();
+            .flat_map(|write| write.matches.iter().map(|matched| (matched.work, write.at)));
+        let completed: BTreeMap<InputIndex, u64> = matches.collect();
         let mut unknown = ledger.writes.iter().filter(|write| {
             let output = &write.output;
-            let is_new = !terms.destinations.contains_key(&output.destination)
+            let is_new = !spec.destinations.contains_key(&output.destination)
                 || write.unmatched.iter().any(|item| !item.is_expected);
             is_new
-                && write.credits.len() <= write.assumptions.len()
+                && write.matches.len() <= write.assumptions.len()
                 && matches!(output.medium, Medium::Topic | Medium::Request | Medium::Store)
                 && matches!(output.change, Change::Append | Change::Set(_))
                 && self.judge.may_hide_work(output)
@@ -257,17 +259,17 @@ impl<'q> Questions<'q> {
         let (name, outputs) = (name.to_string(), vec![destination.name.clone()]);
         let question =
             self.ask(Deviation::Shortfall, outputs, what, Question::waiver(&name, reason));
-        self.judge.terms.setup.contract.waiver(&name).is_none().then_some(question)
+        self.judge.spec.setup.contract.waiver(&name).is_none().then_some(question)
     }
 
     /// Equal sends count in turn, so a repetition in one partition could make up for a loss in another.
     fn of_broadcasts(&self) -> Vec<Asked> {
-        let (Judge { terms, ledger, .. }, mut all) = (self.judge, Vec::new());
-        for destination in terms.required().filter(|own| !own.broadcasts.is_empty()) {
+        let (Judge { spec, ledger, .. }, mut all) = (self.judge, Vec::new());
+        for destination in spec.required().filter(|own| !own.broadcasts.is_empty()) {
             let (name, mut reached) = (&destination.name, BTreeMap::<_, BTreeSet<_>>::new());
             for write in ledger.writes_to(name).filter(|write| write.copies(self.logs) > 0) {
-                for credit in &write.credits {
-                    reached.entry(credit.work).or_default().extend(write.partition);
+                for matched in &write.matches {
+                    reached.entry(matched.work).or_default().extend(write.partition);
                 }
             }
             all.extend(reached.into_iter().filter_map(|(work, partitions)| {
@@ -289,12 +291,12 @@ impl<'q> Questions<'q> {
 
     /// Asks about the outputs that cannot be compared, and those that the serial run itself may have lost.
     fn of_serial_run(&self) -> Vec<Asked> {
-        let terms = self.judge.terms;
-        let unjudged = terms.setup.outputs.iter().filter_map(|OutputSetup { name, standing }| {
+        let spec = self.judge.spec;
+        let unjudged = spec.setup.outputs.iter().filter_map(|OutputSetup { name, standing }| {
             let Standing::NotJudged(why) = standing else { return None };
             Some(Question { outputs: vec![name.clone()], ..Question::untested(self.of, name, why) })
         });
-        let gaps = terms.required().filter_map(|destination| {
+        let gaps = spec.required().filter_map(|destination| {
             let (name, (fewer, all)) = (&destination.name, destination.gaps?);
             let what = format!(
                 "even without faults, {fewer} of {all} records that differ only in their ids \
@@ -307,7 +309,7 @@ impl<'q> Questions<'q> {
                 "it depends on the record's id",
             )
         });
-        let aborts = terms.required().filter_map(|destination| {
+        let aborts = spec.required().filter_map(|destination| {
             let (name, send) = (&destination.name, &destination.unproven_retry.as_ref()?.content);
             let what = format!(
                 "even without faults, it aborts `{send}` at {name}. That is lost, unless the \

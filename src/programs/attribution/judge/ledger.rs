@@ -16,8 +16,10 @@ use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
-    ids::{Ids, Slots, Work, slots},
-    items::{Item, Layout, payload, without_indices},
+    judge::{
+        ids::{Ids, InputIndex, Slots, slots},
+        items::{Item, Layout, payload, without_indices},
+    },
     recording::{FinalLogs, Observation},
 };
 
@@ -42,7 +44,7 @@ impl Origin {
 }
 
 /// A record, a request or a declared item.
-pub(crate) struct Given {
+pub(crate) struct Input {
     pub origin: Origin,
     /// Its first delivery.
     pub event: EventId,
@@ -63,7 +65,7 @@ pub(crate) struct Given {
 }
 
 /// Writes `orders-0@3`, or `request 3`.
-impl fmt::Display for Given {
+impl fmt::Display for Input {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.receipts.first(), &self.origin) {
             (Some(Receipt { delivery, .. }), _) => {
@@ -75,7 +77,7 @@ impl fmt::Display for Given {
     }
 }
 
-impl Given {
+impl Input {
     pub fn slots(&self) -> &Slots {
         self.slots.get_or_init(|| slots(&self.content))
     }
@@ -115,9 +117,11 @@ impl Given {
     /// Returns the receipt to which the machine's next such effect belongs: the earliest that still lacks it, or else the
     /// latest. A machine may also finish what another has stored.
     pub fn receipt(&self, machine: &str, effect: Option<usize>) -> Option<usize> {
-        let own = || self.receipts.iter().enumerate().filter(|(_, it)| *it.machine == *machine);
-        let open =
-            own().find(|(_, it)| it.is_open && effect.is_none_or(|e| !it.effects.contains(&e)));
+        let own =
+            || self.receipts.iter().enumerate().filter(|(_, receipt)| *receipt.machine == *machine);
+        let open = own().find(|(_, receipt)| {
+            receipt.is_open && effect.is_none_or(|e| !receipt.effects.contains(&e))
+        });
         let found = open.or_else(|| own().next_back()).map(|(at, _)| at);
         found.or(self.receipts.len().checked_sub(1))
     }
@@ -128,7 +132,7 @@ pub(crate) struct Receipt {
     pub machine: NodeName,
     pub delivery: Delivery,
     pub effects: BTreeSet<usize>,
-    /// The destinations at which its [turn](crate::turns) is over, by their first effect, each with whether the value was right.
+    /// The destinations at which its turn (`fold::turns`) is over, by their first effect, each with whether the value was right.
     pub turns: BTreeMap<usize, bool>,
     /// False once the machine has restarted, has received it again, or has sent it to a retry topic.
     pub is_open: bool,
@@ -136,8 +140,8 @@ pub(crate) struct Receipt {
 
 /// An effect that a write is for an input.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Credit {
-    pub work: Work,
+pub(crate) struct Match {
+    pub work: InputIndex,
     pub effect: usize,
     /// An index into the input's receipts; `None` unless it is a record.
     pub receipt: Option<usize>,
@@ -145,7 +149,7 @@ pub(crate) struct Credit {
 
 /// A proposed addition to the contract, without which a write would not be this effect of an input.
 pub(crate) struct Assumption {
-    pub work: Work,
+    pub work: InputIndex,
     pub effect: usize,
     /// What was written.
     pub how: String,
@@ -162,7 +166,7 @@ pub(crate) struct Write {
     /// The partition of a record, once its send has ended.
     pub partition: Option<i32>,
     /// The newest input at that time. In a serial run, that is its cause.
-    pub during: Option<Work>,
+    pub during: Option<InputIndex>,
     /// The writes to the same entry before and after it.
     pub previous: Option<usize>,
     pub next: Option<usize>,
@@ -170,7 +174,7 @@ pub(crate) struct Write {
     has_been_set: bool,
     /// True if its round has had a malformed or rejected input, whose outputs need have no id.
     pub follows_bad_record: bool,
-    pub credits: Vec<Credit>,
+    pub matches: Vec<Match>,
     pub assumptions: Vec<Assumption>,
     /// Its items that count for no input.
     pub unmatched: Vec<Item>,
@@ -226,11 +230,11 @@ type EntryKey = (Option<NodeName>, Arc<str>, Arc<str>);
 
 #[derive(Default)]
 pub(crate) struct Ledger {
-    pub inputs: Vec<Given>,
-    pub works: HashMap<Origin, Work>,
+    pub inputs: Vec<Input>,
+    pub works: HashMap<Origin, InputIndex>,
     pub ids: Ids,
     /// The input that has each value in each field; `None` if several do.
-    pub columns: BTreeMap<String, HashMap<Arc<str>, Option<Work>>>,
+    pub columns: BTreeMap<String, HashMap<Arc<str>, Option<InputIndex>>>,
     pub writes: Vec<Write>,
     /// The write of each record that was sent.
     pub sent: HashMap<RecordId, usize>,
@@ -246,23 +250,27 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     /// Adds an input without any id, unless it is known.
-    pub fn add_input(&mut self, origin: Origin, event: EventId, content: &Content) -> Work {
+    pub fn add_input(&mut self, origin: Origin, event: EventId, content: &Content) -> InputIndex {
         let new = self.inputs.len();
         let work = *self.works.entry(origin.clone()).or_insert(new);
         if work == new {
             for Field { name, value, .. } in &content.fields {
                 // Each segment of a path is a column too.
+                let segments = value
+                    .strip_prefix('/')
+                    .into_iter()
+                    .flat_map(|path| path.split('/'))
+                    .enumerate();
                 let segments =
-                    value.strip_prefix('/').into_iter().flat_map(|it| it.split('/')).enumerate();
-                let segments = segments.map(|(at, it)| (format!("{name}/{at}"), it.into()));
+                    segments.map(|(at, segment)| (format!("{name}/{at}"), segment.into()));
                 for (name, value) in segments.chain([(without_indices(name), value.clone())]) {
                     let owner =
                         self.columns.entry(name).or_default().entry(value).or_insert(Some(work));
-                    *owner = owner.filter(|it| *it == work);
+                    *owner = owner.filter(|owner| *owner == work);
                 }
             }
             let (content, counts) = (content.clone(), BTreeMap::new());
-            self.inputs.push(Given {
+            self.inputs.push(Input {
                 origin,
                 event,
                 content,
@@ -279,7 +287,7 @@ impl Ledger {
     }
 
     /// Gives an input the ids that a contract lists for this sample, from its latest record.
-    pub fn identify(&mut self, work: Work, contract: &ContractPlan, sample: &str) {
+    pub fn identify(&mut self, work: InputIndex, contract: &ContractPlan, sample: &str) {
         let input = &self.inputs[work];
         // A malformed value is not made from the sample, and is the same in each such record.
         let is_malformed = self.is_malformed(work);
@@ -293,15 +301,15 @@ impl Ledger {
         short.for_each(|id| self.ids.add_short(id, work));
     }
 
-    pub fn is_waived(&self, work: Work) -> bool {
+    pub fn is_waived(&self, work: InputIndex) -> bool {
         self.waived.contains_key(&self.inputs[work].origin)
     }
 
-    pub fn is_malformed(&self, work: Work) -> bool {
+    pub fn is_malformed(&self, work: InputIndex) -> bool {
         self.waived.get(&self.inputs[work].origin) == Some(&Some(Irregularity::Malformed))
     }
 
-    pub fn add_receipt(&mut self, work: Work, machine: &NodeName, delivery: &Delivery) {
+    pub fn add_receipt(&mut self, work: InputIndex, machine: &NodeName, delivery: &Delivery) {
         // A pattern may leave out the topic, or the partition too: see [`Field::PLACE`].
         let place = format!("{}@{}", delivery.partition, delivery.offset);
         for start in [Some(0), place.rfind('-'), place.rfind('@')].into_iter().flatten() {
@@ -322,8 +330,8 @@ impl Ledger {
     }
 
     pub fn on_restart(&mut self, machine: &NodeName) {
-        let all = self.inputs.iter_mut().flat_map(|it| &mut it.receipts);
-        all.for_each(|it| it.is_open &= it.machine != *machine);
+        let all = self.inputs.iter_mut().flat_map(|input| &mut input.receipts);
+        all.for_each(|receipt| receipt.is_open &= receipt.machine != *machine);
     }
 
     /// Returns its last write to the entry that an output changes.
@@ -335,8 +343,8 @@ impl Ledger {
     pub fn is_recovery(&self, event: &Observation, output: &Output) -> bool {
         let last = self.last_write(event, output);
         let is_lost = |output: &Output| matches!(output.change, Change::Lost(_));
-        last.is_some_and(|it| {
-            is_lost(output) || output.by == event.node && is_lost(&self.writes[it].output)
+        last.is_some_and(|last| {
+            is_lost(output) || output.by == event.node && is_lost(&self.writes[last].output)
         })
     }
 
@@ -355,7 +363,7 @@ impl Ledger {
             next: None,
             has_been_set: false,
             follows_bad_record: self.has_bad_record,
-            credits: Vec::new(),
+            matches: Vec::new(),
             assumptions: Vec::new(),
             unmatched: Vec::new(),
         });
@@ -407,36 +415,36 @@ impl Ledger {
 
     /// Returns the writes to a destination.
     pub fn writes_to<'l>(&'l self, destination: &str) -> impl Iterator<Item = &'l Write> {
-        self.writes.iter().filter(move |it| *it.output.destination == *destination)
+        self.writes.iter().filter(move |write| *write.output.destination == *destination)
     }
 
     /// Returns the writes of each entry of a destination, in order. An append is an entry of its own.
     pub fn entries(&self, destination: &str) -> Vec<Vec<&Write>> {
-        let firsts = self.writes_to(destination).filter(|it| it.previous.is_none());
+        let firsts = self.writes_to(destination).filter(|write| write.previous.is_none());
         let next = |write: &&Write| Some(&self.writes[write.next?]);
         firsts.map(|first| std::iter::successors(Some(first), next).collect()).collect()
     }
 
     /// Returns the inputs whose ids are in the content.
-    pub fn named_in(&self, content: &Content) -> BTreeSet<Work> {
+    pub fn named_in(&self, content: &Content) -> BTreeSet<InputIndex> {
         content.fields.iter().flat_map(|field| self.ids.find_in(field)).collect()
     }
 
     /// True if an input has the id of another, which then owes the outputs with that id.
-    pub fn is_reply(&self, work: Work) -> bool {
+    pub fn is_reply(&self, work: InputIndex) -> bool {
         self.named_in(&self.inputs[work].content).iter().any(|named| *named != work)
     }
 
     /// Returns the one input whose whole payload is in the content, field by field. Such a copy needs no id.
-    pub fn copied_in(&self, content: &Content) -> Option<Work> {
+    pub fn copied_in(&self, content: &Content) -> Option<InputIndex> {
         let has: BTreeSet<_> =
-            content.fields.iter().map(|it| (last_name(&it.name), &it.value)).collect();
-        let owners = has
-            .iter()
-            .flat_map(|(_, value)| self.columns.values().filter_map(|it| *it.get(*value)?));
+            content.fields.iter().map(|field| (last_name(&field.name), &field.value)).collect();
+        let owners = has.iter().flat_map(|(_, value)| {
+            self.columns.values().filter_map(|column| *column.get(*value)?)
+        });
         let mut copied = owners.collect::<BTreeSet<_>>().into_iter().filter(|work| {
             payload(&self.inputs[*work].content)
-                .all(|it| has.contains(&(last_name(&it.name), &it.value)))
+                .all(|field| has.contains(&(last_name(&field.name), &field.value)))
         });
         copied.next().filter(|_| copied.next().is_none())
     }

@@ -2,20 +2,20 @@
 
 use retrial_plan::longest_match;
 
-use crate::{
+use crate::judge::{
+    expected,
     ids::Slots,
     items::{Fields, Item},
-    judge::expected,
-    ledger::Given,
+    ledger::Input,
     serial::Class,
+    spec::Destination,
     template::{Known, differences, instantiate, read_value},
-    terms::Destination,
 };
 
 impl Destination {
     /// Returns the fields in which an item differs from the nearest output that its input owes or, if there is none, from the
     /// nearest in the contract. An absent one is empty.
-    pub fn difference(&self, item: &Item, input: Option<(&Class, &Given)>) -> Fields {
+    pub fn difference(&self, item: &Item, input: Option<(&Class, &Input)>) -> Fields {
         let owed = input.and_then(|(class, input)| Some((self.owed.get(class)?, input)));
         let all: Vec<_> = match owed.filter(|(owed, _)| !owed.is_empty()) {
             _ if self.templates.is_empty() => return item.fields.clone(),
@@ -36,10 +36,10 @@ impl Destination {
 
     /// True if the contract lists each of these values as intermediate. A redelivery may also combine the values that different
     /// records give to a shared entry.
-    pub fn is_intermediate(&self, fields: &Fields, input: Option<&Given>) -> bool {
+    pub fn is_intermediate(&self, fields: &Fields, input: Option<&Input>) -> bool {
         let shared = self.templates.iter().filter(|_| self.entries.is_some());
         let known = Known {
-            input: input.filter(|_| self.entries.is_none()).map(Given::slots),
+            input: input.filter(|_| self.entries.is_none()).map(Input::slots),
             previous: None,
         };
         fields.iter().all(|(name, value)| {

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_history::{Content, Field};
 use retrial_plan::matches_pattern;
 
-use crate::{
-    ids::{Work, has_digit, is_unmistakable, words},
+use crate::judge::{
+    ids::{InputIndex, has_digit, is_unmistakable, words},
     ledger::Write,
     texts,
 };
@@ -29,7 +29,7 @@ const MAX_ELEMENTS: usize = 20_000;
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Item {
     /// The inputs whose ids it has, in order.
-    pub named: Vec<Work>,
+    pub named: Vec<InputIndex>,
     pub fields: Fields,
     /// The fields that it shares with the other elements of its batch.
     pub envelope: BTreeSet<String>,
@@ -64,7 +64,7 @@ struct Leaf<'f> {
     /// Without the indices of the batches that it is in.
     path: String,
     field: &'f Field,
-    named: Vec<Work>,
+    named: Vec<InputIndex>,
 }
 
 /// Returns a letter for the type of the JSON value that a text spells, unless that can only be a string.
@@ -115,7 +115,7 @@ impl Layout {
     }
 
     /// Returns the items of an output's content. `find` returns the inputs whose ids are in a field.
-    pub fn items(&self, content: &Content, find: &dyn Fn(&Field) -> Vec<Work>) -> Vec<Item> {
+    pub fn items(&self, content: &Content, find: &dyn Fn(&Field) -> Vec<InputIndex>) -> Vec<Item> {
         let is_constant = |field: &Field| {
             field.is_incidental
                 && self
@@ -162,7 +162,7 @@ impl Layout {
         &self,
         leaves: Vec<Leaf<'f>>,
         envelope: &[Leaf<'f>],
-        find: &dyn Fn(&Field) -> Vec<Work>,
+        find: &dyn Fn(&Field) -> Vec<InputIndex>,
     ) -> Vec<Item> {
         let list = |leaf: &Leaf<'_>| {
             let (list, _) = leaf.path.split_once('[').filter(|_| !leaf.field.is_incidental)?;
@@ -206,7 +206,7 @@ impl Layout {
         &self,
         leaves: &[Leaf<'_>],
         envelope: &[Leaf<'_>],
-        find: &dyn Fn(&Field) -> Vec<Work>,
+        find: &dyn Fn(&Field) -> Vec<InputIndex>,
     ) -> Vec<Item> {
         let whole = self.item(leaves, envelope);
         let (Some(singles), Some(longest)) =
@@ -346,8 +346,8 @@ pub(crate) fn fields(content: &Content) -> Fields {
 /// the field without a name.
 pub(crate) fn lists(
     content: &Content,
-    find: &dyn Fn(&Field) -> Vec<Work>,
-) -> BTreeMap<String, Vec<Work>> {
+    find: &dyn Fn(&Field) -> Vec<InputIndex>,
+) -> BTreeMap<String, Vec<InputIndex>> {
     let mut lists: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for field in &content.fields {
         let keys = find(&Field { value: "".into(), ..field.clone() });
@@ -388,6 +388,6 @@ pub(crate) fn without_indices(name: &str) -> String {
 /// Returns the fields of a record's value or of a request's body; without one, all fields.
 pub(crate) fn payload(content: &Content) -> impl Iterator<Item = &Field> {
     let is_value = |field: &&Field| field.name.starts_with(Field::VALUE);
-    let has_value = content.fields.iter().any(|it| is_value(&it));
-    content.fields.iter().filter(move |it| !has_value || is_value(it))
+    let has_value = content.fields.iter().any(|field| is_value(&field));
+    content.fields.iter().filter(move |field| !has_value || is_value(field))
 }

@@ -16,31 +16,60 @@
 //! counts for at most one owed output of a record, so a loss leaves one with nothing, a repetition gives one two, and an
 //! altered or swapped value is a loss. The judge only reports what does not count. Whether that may be intended is for
 //! `fold::patches` to ask, which is private to the fold.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `ids` | the words of an input, and where its ids occur |
+//! | `items`, `texts` | split a batch into items, each a tree of values |
+//! | `template`, `alternatives`, `intermediate` | compare an item with `causes`, `permit` and `intermediate` of a contract |
+//! | `declared` | the hand-written entries, and the ids that programs declare |
+//! | `ledger` | the inputs and the writes of one group, caller or input |
+//! | `serial`, `retries` | the same of a serial run, without the aborted sends that it retries |
+//! | `spec` | the expected outputs of each record under a contract |
+//! | `variables` | checks that a generated id has one value |
+//! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
+//! | `unexpected` | accounts for the outputs that count for no record |
+
+pub mod alternatives;
+pub mod declared;
+pub mod ids;
+pub mod intermediate;
+pub mod items;
+pub mod ledger;
+pub mod repeats;
+pub mod retries;
+pub mod serial;
+pub mod spec;
+pub mod template;
+pub mod texts;
+pub mod totals;
+pub mod unexpected;
+pub mod variables;
 
 use retrial_history::{Change, Field, Medium, Output, Standing};
 use retrial_plan::{Alternative, Plan, ProducerPlan, longest_match};
 
-use crate::{
+use crate::judge::{
     alternatives::has_content,
     declared::{Declared, Problem, is_empty_batch, is_removal, only_column},
-    ids::{Slots, Work},
+    ids::{InputIndex, Slots},
     items::{Fields, Item, Layout, MASKED, apply_mask, lists, without_indices},
     ledger::{Ledger, Origin, Write},
     repeats::{is_multiple, repeated},
     serial::Class,
-    template::{self, Known, differences},
-    terms::{Destination, Owed, Terms},
+    spec::{Destination, Expected, Spec},
+    template::{Known, differences},
 };
 
 /// What a write means.
 #[derive(Default)]
 pub(crate) struct Reading {
     /// The effects that it is, each with its input.
-    pub effects: Vec<(Work, usize)>,
+    pub effects: Vec<(InputIndex, usize)>,
     /// Its items that count for no input.
     pub unmatched: Vec<Item>,
     /// The inputs for which it is an alternative.
-    pub diverted: Vec<Work>,
+    pub diverted: Vec<InputIndex>,
     /// Why it cannot be judged.
     pub doubt: Option<String>,
     /// The first hand-written entry that it matches without belonging to an input.
@@ -58,17 +87,17 @@ pub(crate) enum Eligible {
     Alternatives,
 }
 
-/// Applies the terms of a group or a caller to its ledger.
+/// Applies the spec of a group or a caller to its ledger.
 pub(crate) struct Judge<'j> {
     pub plan: &'j Plan,
-    pub terms: &'j Terms,
+    pub spec: &'j Spec,
     pub ledger: &'j Ledger,
 }
 
 impl Judge<'_> {
     pub fn read(&self, write: &Write, eligible: Eligible) -> Reading {
         let (mut reading, output) = (Reading::default(), &*write.output);
-        for (effect, entry) in self.terms.declared.iter().enumerate() {
+        for (effect, entry) in self.spec.declared.iter().enumerate() {
             if !entry.is_match(output) || is_removal(output) {
                 continue;
             }
@@ -88,7 +117,7 @@ impl Judge<'_> {
 
     /// Returns the inputs of the items in the output of a hand-written entry. That has no content by which an input that is merely
     /// mentioned could be told from one that the work is for. So one field must list them all, unlike `done` beside `failed`.
-    pub fn inputs_of(&self, entry: &Declared, output: &Output) -> Result<Vec<Work>, Problem> {
+    pub fn inputs_of(&self, entry: &Declared, output: &Output) -> Result<Vec<InputIndex>, Problem> {
         if output.content.is_truncated {
             return Err(Problem::Truncated);
         }
@@ -135,7 +164,7 @@ impl Judge<'_> {
             self.ledger.waived.contains_key(&input.origin) || is_unacknowledged(&input.origin)
         });
         let writes = self.ledger.writes.iter().filter(|write| entry.is_match(&write.output));
-        let unexplained = writes.filter(|write| write.credits.is_empty() && write.next.is_none());
+        let unexplained = writes.filter(|write| write.matches.is_empty() && write.next.is_none());
         unexplained.count() <= unowed.map(|input| input.receipts.len()).sum()
     }
 
@@ -148,7 +177,7 @@ impl Judge<'_> {
                 output.destination
             ));
         }
-        let destination = self.terms.destinations.get(&output.destination);
+        let destination = self.spec.destinations.get(&output.destination);
         if destination.is_none() && !may_divert {
             return tracing::debug!("not compared: the destination is not judged");
         }
@@ -173,7 +202,7 @@ impl Judge<'_> {
     /// At a destination that the contract does not describe, only an output about several inputs is a batch.
     pub fn items(&self, write: &Write) -> Vec<Item> {
         let ids = &self.ledger.ids;
-        match self.terms.destinations.get(&write.output.destination) {
+        match self.spec.destinations.get(&write.output.destination) {
             Some(destination) => write.items(ids, &destination.layout),
             None if self.ledger.named_in(&write.output.content).len() < 2 => {
                 write.items(ids, &Layout::whole())
@@ -182,18 +211,18 @@ impl Judge<'_> {
         }
     }
 
-    pub fn class(&self, work: Work) -> Class {
-        Class::of(&self.ledger.inputs[work], self.plan, &self.terms.setup.contract)
+    pub fn class(&self, work: InputIndex) -> Class {
+        Class::of(&self.ledger.inputs[work], self.plan, &self.spec.setup.contract)
     }
 
     /// Returns the input of a generated record or request, if it has arrived.
-    pub fn work(&self, class: &Class) -> Option<Work> {
+    pub fn work(&self, class: &Class) -> Option<InputIndex> {
         let Class::Generated(source, number) = class else { return None };
         self.ledger.works.get(&Origin::Numbered(source.clone(), *number)).copied()
     }
 
     /// Returns the inputs that an item belongs to.
-    fn owners(&self, destination: &Destination, item: &Item) -> Vec<Work> {
+    fn owners(&self, destination: &Destination, item: &Item) -> Vec<InputIndex> {
         if !item.named.is_empty() {
             return item.named.clone();
         }
@@ -208,8 +237,8 @@ impl Judge<'_> {
     pub fn owed<'d>(
         &self,
         destination: &'d Destination,
-        work: Work,
-    ) -> impl Iterator<Item = (usize, &'d Owed)> + use<'d> {
+        work: InputIndex,
+    ) -> impl Iterator<Item = (usize, &'d Expected)> + use<'d> {
         (destination.first_effect..)
             .zip(destination.owed.get(&self.class(work)).into_iter().flatten())
     }
@@ -218,9 +247,9 @@ impl Judge<'_> {
     fn is_equal(
         &self,
         destination: &Destination,
-        owed: &Owed,
+        owed: &Expected,
         item: &Item,
-        work: Work,
+        work: InputIndex,
         mask: &[String],
     ) -> bool {
         let slots = self.ledger.inputs[work].slots_for(item);
@@ -243,10 +272,10 @@ impl Judge<'_> {
     }
 
     /// Returns how often the entry of a write had an effect before it.
-    pub fn held(&self, write: &Write, work: Work, effect: usize) -> usize {
+    pub fn held(&self, write: &Write, work: InputIndex, effect: usize) -> usize {
         let held =
-            write.previous.iter().flat_map(|previous| &self.ledger.writes[*previous].credits);
-        held.filter(|credit| (credit.work, credit.effect) == (work, effect)).count()
+            write.previous.iter().flat_map(|previous| &self.ledger.writes[*previous].matches);
+        held.filter(|matched| (matched.work, matched.effect) == (work, effect)).count()
     }
 
     /// Counts an item as an output that one input owes, if it is one apart from a further mask. Returns the effect.
@@ -254,11 +283,11 @@ impl Judge<'_> {
         &self,
         write: &Write,
         item: &Item,
-        work: Work,
+        work: InputIndex,
         mask: &[String],
         reading: &mut Reading,
     ) -> Option<usize> {
-        let destination = self.terms.destinations.get(&write.output.destination)?;
+        let destination = self.spec.destinations.get(&write.output.destination)?;
         let equal = self
             .owed(destination, work)
             .filter(|(_, owed)| self.is_equal(destination, owed, item, work, mask));
@@ -298,7 +327,7 @@ impl Judge<'_> {
         &self,
         destination: &Destination,
         item: &Item,
-        work: Work,
+        work: InputIndex,
     ) -> Option<(usize, Fields)> {
         let input = &self.ledger.inputs[work];
         let named = self
@@ -312,7 +341,7 @@ impl Judge<'_> {
     }
 
     /// Returns the inputs whose ids an item has, or else the one that its output copies.
-    pub fn mentioned(&self, output: &Output, item: &Item) -> Vec<Work> {
+    pub fn mentioned(&self, output: &Output, item: &Item) -> Vec<InputIndex> {
         if item.named.is_empty() {
             Vec::from_iter(self.ledger.copied_in(&output.content))
         } else {
@@ -322,12 +351,12 @@ impl Judge<'_> {
 
     fn permitted(&self, output: &Output) -> Option<&Alternative> {
         let (_, alternative) =
-            longest_match(&self.terms.setup.contract.permit, &output.destination)?;
+            longest_match(&self.spec.setup.contract.permit, &output.destination)?;
         (!alternative.mirror).then_some(alternative)
     }
 
     /// True if an item has the content of an alternative in the contract, whether or not it counts as one.
-    pub fn is_permitted(&self, output: &Output, item: &Item, work: Work) -> bool {
+    pub fn is_permitted(&self, output: &Output, item: &Item, work: InputIndex) -> bool {
         self.permitted(output)
             .is_some_and(|alternative| self.replaced(alternative, output, item, work).is_some())
     }
@@ -338,14 +367,13 @@ impl Judge<'_> {
         alternative: &Alternative,
         output: &Output,
         item: &Item,
-        work: Work,
+        work: InputIndex,
         reading: &mut Reading,
     ) -> Option<usize> {
-        let is_usual =
-            self.terms.destinations.get(&output.destination).is_some_and(|destination| {
-                (destination.entries.is_some() || item.named.is_empty())
-                    && destination.compared(&item.fields).is_some()
-            });
+        let is_usual = self.spec.destinations.get(&output.destination).is_some_and(|destination| {
+            (destination.entries.is_some() || item.named.is_empty())
+                && destination.compared(&item.fields).is_some()
+        });
         // A second one, such as an alert beside a dead letter, is no repetition.
         let is_second = alternative.instead_of.is_none()
             && self.ledger.inputs[work]
@@ -371,11 +399,11 @@ impl Judge<'_> {
         alternative: &Alternative,
         output: &Output,
         item: &Item,
-        work: Work,
+        work: InputIndex,
     ) -> Option<usize> {
         let input = &self.ledger.inputs[work];
         let destination = self
-            .terms
+            .spec
             .destinations
             .get(alternative.instead_of.as_deref().unwrap_or(&output.destination));
         let owed = destination.into_iter().flat_map(|destination| {
@@ -389,27 +417,28 @@ impl Judge<'_> {
             Some(_) => replaced.min_by_key(|effect| input.count(*effect)),
             None => (replaced.next().is_some()
                 || has_content(alternative, item, input, &Fields::new()))
-            .then(|| self.terms.alternative()),
+            .then(|| self.spec.alternative()),
         }
     }
 
     /// True if it matters that an output cannot be read: its destination is compared, or the contract says nothing about it.
     pub fn may_hide_work(&self, output: &Output) -> bool {
-        match self.terms.setup.select(Some(&output.destination)).next() {
+        match self.spec.setup.select(Some(&output.destination)).next() {
             Some(known) => matches!(known.standing, Standing::Judged { .. } | Standing::Asked(_)),
             None => {
-                self.terms.has_serial_run
+                self.spec.has_serial_run
                     && output.medium != Medium::Printed
-                    && self.terms.setup.contract.waiver(&output.destination).is_none()
+                    && self.spec.setup.contract.waiver(&output.destination).is_none()
             }
         }
     }
 
     /// Returns the inputs whose output a destination has rejected, each with the effects that it would have been.
-    pub fn rejected(&self, output: &Output) -> Vec<(Work, Vec<usize>)> {
-        let caused = self.terms.destinations.get(&output.destination);
-        let mut all = caused.map(|it| self.rejected_at(it, output)).unwrap_or_default();
-        let entry = self.terms.declared.iter().rfind(|entry| entry.is_match(output));
+    pub fn rejected(&self, output: &Output) -> Vec<(InputIndex, Vec<usize>)> {
+        let caused = self.spec.destinations.get(&output.destination);
+        let mut all =
+            caused.map(|destination| self.rejected_at(destination, output)).unwrap_or_default();
+        let entry = self.spec.declared.iter().rfind(|entry| entry.is_match(output));
         for work in entry.and_then(|entry| self.inputs_of(entry, output).ok()).unwrap_or_default() {
             if all.iter().all(|(known, _)| *known != work) {
                 all.push((work, Vec::new()));
@@ -418,7 +447,11 @@ impl Judge<'_> {
         all
     }
 
-    fn rejected_at(&self, destination: &Destination, output: &Output) -> Vec<(Work, Vec<usize>)> {
+    fn rejected_at(
+        &self,
+        destination: &Destination,
+        output: &Output,
+    ) -> Vec<(InputIndex, Vec<usize>)> {
         let items =
             destination.layout.items(&output.content, &|field| self.ledger.ids.find_in(field));
         let all = items.iter().flat_map(|item| {
@@ -434,7 +467,7 @@ impl Judge<'_> {
 }
 
 /// Returns the fields that an owed output must have for a record with these words.
-pub(crate) fn expected(destination: &Destination, owed: &Owed, slots: &Slots) -> Fields {
+pub(crate) fn expected(destination: &Destination, owed: &Expected, slots: &Slots) -> Fields {
     let content = &destination.templates[owed.template].content;
     let Some(fields) = &owed.fields else { return template::instantiate(content, slots) };
     let wildcards =

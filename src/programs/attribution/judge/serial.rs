@@ -10,11 +10,13 @@ use retrial_history::{Change, EventId, Field, Medium, Output, RecordId, Source};
 use retrial_plan::{ContractPlan, Plan};
 
 use crate::{
-    ids::{Ids, Work, has_digit, is_time, is_unmistakable, words},
-    items::{Fields, Item, Layout},
-    ledger::{DELETED, Given, Ledger, Origin, Write, entry_key, unmirrored},
+    judge::{
+        ids::{Ids, InputIndex, has_digit, is_time, is_unmistakable, words},
+        items::{Fields, Item, Layout},
+        ledger::{DELETED, Input, Ledger, Origin, Write, entry_key, unmirrored},
+        retries::{Retried, retries},
+    },
     recording::{Fact, Recording},
-    retries::{Retried, retries},
 };
 
 /// The inputs that owe the same.
@@ -39,7 +41,7 @@ pub(crate) fn sizes(plan: &Plan, source: &str) -> Option<(u64, u64)> {
 }
 
 impl Class {
-    pub fn of(input: &Given, plan: &Plan, contract: &ContractPlan) -> Class {
+    pub fn of(input: &Input, plan: &Plan, contract: &ContractPlan) -> Class {
         if let Origin::Numbered(source, number) = &input.origin
             && let Some((planned, _)) = sizes(plan, source)
         {
@@ -98,14 +100,18 @@ const MAX_STORY: usize = 8;
 
 /// Returns the records of a story whose work shows in a merged update: all if they differ only in words with digits, and
 /// otherwise those with a word in it that another lacks. The program may have ignored the rest.
-fn contributors(inputs: &[Given], story: &BTreeSet<Work>, update: &Output) -> Vec<Work> {
-    let own = |work: &Work| inputs[*work].slots().values();
-    let kind = |work: &Work| {
+fn contributors(
+    inputs: &[Input],
+    story: &BTreeSet<InputIndex>,
+    update: &Output,
+) -> Vec<InputIndex> {
+    let own = |work: &InputIndex| inputs[*work].slots().values();
+    let kind = |work: &InputIndex| {
         (inputs[*work].topic(), Vec::from_iter(own(work).filter(|word| !has_digit(word))))
     };
     let written =
         BTreeSet::from_iter(update.content.fields.iter().flat_map(|field| words(&field.value)));
-    let shows = |work: &&Work| {
+    let shows = |work: &&InputIndex| {
         let mut others = story.iter().filter(|other| kind(other) != kind(work));
         others.all(|other| {
             own(work).any(|word| written.contains(&**word) && own(other).all(|known| known != word))
@@ -127,7 +133,7 @@ pub struct SerialRun {
     /// The writes to entries that another program has changed before.
     overwriting: Vec<usize>,
     /// The inputs whose work shows in a merged update, together with that of their story.
-    pub(crate) merged: BTreeSet<Work>,
+    pub(crate) merged: BTreeSet<InputIndex>,
     /// The records that it has aborted, each with the first event of its transaction.
     pub(crate) aborted: BTreeMap<RecordId, EventId>,
     /// Those of them that it seems to have retried. The ledger lacks them.
@@ -146,7 +152,7 @@ pub struct SerialRun {
 pub(crate) struct Observed<'r> {
     pub write: &'r Write,
     /// The input whose id it has, or else the one that was being processed.
-    pub work: Work,
+    pub work: InputIndex,
     pub item: Item,
     /// For an entry that is compared by its final value, its index and its fields before this input.
     pub entry: Option<(usize, Fields)>,
@@ -271,7 +277,7 @@ impl SerialRun {
             return;
         }
         self.ledger.merge(contract);
-        let mut stories: BTreeMap<&str, BTreeSet<Work>> = BTreeMap::new();
+        let mut stories: BTreeMap<&str, BTreeSet<InputIndex>> = BTreeMap::new();
         for (work, input) in self.ledger.inputs.iter().enumerate() {
             for word in input.slots().values().filter(|word| is_unmistakable(word)) {
                 stories.entry(word).or_default().insert(work);
@@ -352,7 +358,7 @@ impl SerialRun {
 
     /// Returns the words of each input's value, without times and without the fields in which no two inputs of its sample agree.
     fn shared_values(&self) -> Vec<Vec<&String>> {
-        let fields = |work: Work| {
+        let fields = |work: InputIndex| {
             let slots = self.ledger.inputs[work].slots().iter();
             let own = slots.filter(|(slot, word)| slot.starts_with(Field::VALUE) && !is_time(word));
             own.map(move |(slot, word)| ((&self.samples[work], slot), word))
@@ -385,7 +391,7 @@ impl SerialRun {
     }
 
     /// Returns the inputs that a write is for: those that it names, or else the one that was being processed.
-    pub(crate) fn causes(&self, write: &Write) -> BTreeSet<Work> {
+    pub(crate) fn causes(&self, write: &Write) -> BTreeSet<InputIndex> {
         let named = self.ledger.named_in(&write.output.content);
         if named.is_empty() { write.during.into_iter().collect() } else { named }
     }

@@ -3,7 +3,7 @@
 use indexmap::IndexMap;
 use retrial_plan::{longest_match, matches_parts, matches_pattern, shortened};
 
-use crate::{
+use crate::judge::{
     ids::{Slots, is_unmistakable},
     items::{Fields, MASKED},
 };

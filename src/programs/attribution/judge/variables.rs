@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{
+use crate::judge::{
     ledger::Write,
     template::{Known, bind, read, words},
     unexpected::Remains,
@@ -18,7 +18,7 @@ pub(crate) fn dangling<'r>(remains: &Remains<'r>) -> Vec<(&'r Write, String)> {
     let mut all = BTreeMap::<_, BTreeMap<_, Vec<(String, &Write)>>>::new();
     let has_variable = |pattern: &String| pattern.contains("{$");
     let destinations = judge
-        .terms
+        .spec
         .required()
         .filter(|own| own.templates.iter().any(|cause| cause.content.values().any(has_variable)));
     for destination in destinations {

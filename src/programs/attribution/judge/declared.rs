@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use retrial_history::{Change, Content, EffectMatch, Field, Medium, Output};
 use retrial_plan::{EffectPlan, Plan};
 
-use crate::{
+use crate::judge::{
     ids::words,
     items::{payload, without_indices},
     ledger::last_name,
@@ -99,7 +99,10 @@ impl Declared {
     }
 
     pub fn matched<'o>(&self, output: &'o Output, is_partial: bool) -> Option<&'o EffectMatch> {
-        output.effects.iter().find(|it| it.effect == self.name && it.is_partial == is_partial)
+        output
+            .effects
+            .iter()
+            .find(|matched| matched.effect == self.name && matched.is_partial == is_partial)
     }
 
     pub fn explain(&self, output: &Output, problem: Problem) -> String {
@@ -122,14 +125,17 @@ impl Declared {
 
     /// Returns the plain words that the placeholders of a line have matched, other than those of its inputs.
     pub fn wording<'o>(&self, output: &'o Output, given: &BTreeSet<&str>) -> BTreeSet<&'o str> {
-        let captured = self.matched(output, false).and_then(|it| it.captured.as_ref());
-        let fields = captured.into_iter().flat_map(|it| &it.fields);
-        let texts = fields.filter(|it| [Field::CAPTURED, Field::SKIPPED].contains(&&*it.name));
-        let all = texts.flat_map(|it| it.value.split_whitespace());
-        let all = all.map(|it| it.trim_matches(['[', ']', '(', ')', ':', ',', '.', '!']));
+        let captured = self.matched(output, false).and_then(|matched| matched.captured.as_ref());
+        let fields = captured.into_iter().flat_map(|captured| &captured.fields);
+        let texts =
+            fields.filter(|field| [Field::CAPTURED, Field::SKIPPED].contains(&&*field.name));
+        let all = texts.flat_map(|field| field.value.split_whitespace());
+        let all = all.map(|word| word.trim_matches(['[', ']', '(', ')', ':', ',', '.', '!']));
         let is_given = |word: &str| given.contains(word) || given.contains(&*word.to_lowercase());
-        all.filter(|it| !it.is_empty() && it.chars().all(char::is_alphabetic) && !is_given(it))
-            .collect()
+        all.filter(|word| {
+            !word.is_empty() && word.chars().all(char::is_alphabetic) && !is_given(word)
+        })
+        .collect()
     }
 
     /// Returns the ids with which a program declares items accepted.
@@ -138,8 +144,12 @@ impl Declared {
     /// Fails unless each is one word. A guess could merge two items, and the effect of one would hide the loss of the other.
     pub fn declarations(&self, output: &Output) -> Result<Vec<Arc<str>>, String> {
         let scope = self.scope(output).unwrap_or_else(|| output.content.clone());
-        match only_column(&scope).filter(|all| all.iter().all(|it| words(&it.value).count() == 1)) {
-            Some(ids) => Ok(ids.iter().flat_map(|it| words(&it.value)).map(Into::into).collect()),
+        match only_column(&scope)
+            .filter(|all| all.iter().all(|field| words(&field.value).count() == 1))
+        {
+            Some(ids) => {
+                Ok(ids.iter().flat_map(|field| words(&field.value)).map(Into::into).collect())
+            }
             None if is_empty_batch(&scope) => Ok(Vec::new()),
             None => Err(format!(
                 "the declaration `{}` is neither one id nor a list of ids. Single out the id with the pattern, or with \
@@ -153,10 +163,10 @@ impl Declared {
     pub fn review_declarations(&self, all: &[Arc<Output>]) -> Option<String> {
         let wording = |output: &Output| {
             let ids = self.declarations(output).unwrap_or_default();
-            Vec::from_iter(self.wording(output, &ids.iter().map(|it| &**it).collect())).join(" ")
+            Vec::from_iter(self.wording(output, &ids.iter().map(|id| &**id).collect())).join(" ")
         };
         let usual = wording(all.first()?);
-        Some(self.explain(all.iter().find(|it| wording(it) != usual)?, Problem::Wording))
+        Some(self.explain(all.iter().find(|output| wording(output) != usual)?, Problem::Wording))
     }
 }
 
@@ -168,11 +178,11 @@ pub(crate) fn only_column(scope: &Content) -> Option<Vec<&Field>> {
         })
         .collect();
     let name = without_indices(&fields.first()?.name);
-    fields.iter().all(|it| without_indices(&it.name) == name).then_some(fields)
+    fields.iter().all(|field| without_indices(&field.name) == name).then_some(fields)
 }
 
 pub(crate) fn is_empty_batch(scope: &Content) -> bool {
-    payload(scope).all(|it| *it.value == *"[]")
+    payload(scope).all(|field| *field.value == *"[]")
 }
 
 /// True if a row has left the result of a declared query.

@@ -5,13 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{
-    ids::Work,
+use crate::judge::{
+    ids::InputIndex,
     items::{Fields, Item},
-    ledger::Given,
+    ledger::Input,
     serial::Class,
+    spec::{Destination, Expected},
     template::{SERIAL, differences, has_placeholder, increment, number},
-    terms::{Destination, Owed},
 };
 
 /// The most sums of shares that are tried for one number.
@@ -19,11 +19,11 @@ const MAX_SUMS: usize = 10_000;
 
 /// Returns the input and the effect that an item is, apart from repeated shares. One that is still missing comes first.
 pub(crate) fn repeated(
-    inputs: &[Given],
-    class: impl Fn(Work) -> Class,
+    inputs: &[Input],
+    class: impl Fn(InputIndex) -> Class,
     destination: &Destination,
     item: &Item,
-) -> Option<(Work, usize)> {
+) -> Option<(InputIndex, usize)> {
     let candidates = match item.named[..] {
         _ if destination.owed.is_empty() || inputs.iter().all(|input| input.receipts.len() < 2) => {
             return None;
@@ -32,8 +32,8 @@ pub(crate) fn repeated(
         [work] => work..work + 1,
         _ => return None,
     };
-    let owed = |work: Work| destination.owed.get(&class(work)).map_or(&[][..], Vec::as_slice);
-    let is_repeated = |&(work, index): &(Work, usize)| {
+    let owed = |work: InputIndex| destination.owed.get(&class(work)).map_or(&[][..], Vec::as_slice);
+    let is_repeated = |&(work, index): &(InputIndex, usize)| {
         let own = &owed(work)[index];
         let Some(expected) = &own.fields else { return false };
         let excesses: Option<Vec<_>> = differences(&item.fields, expected)
@@ -43,7 +43,7 @@ pub(crate) fn repeated(
             })
             .collect();
         let is_sum = |&(name, excess): &(&String, i64)| {
-            let total = |other: Work| number(owed(other).get(index)?.fields.as_ref()?, name);
+            let total = |other: InputIndex| number(owed(other).get(index)?.fields.as_ref()?, name);
             excess != 0
                 && varies(destination, own, name)
                 && sums(repeated_shares(inputs, work, total).into_iter()).contains(&excess)
@@ -103,7 +103,7 @@ pub(crate) fn is_reachable(
 }
 
 /// True if the contract gives a field of an output different values.
-fn varies(destination: &Destination, owed: &Owed, name: &str) -> bool {
+fn varies(destination: &Destination, owed: &Expected, name: &str) -> bool {
     let mut patterns = destination.templates.iter().filter_map(|cause| cause.content.get(name));
     destination.templates[owed.template].content.get(name).is_some_and(|pattern| {
         pattern == SERIAL || (!has_placeholder(pattern) && patterns.any(|other| other != pattern))
@@ -112,9 +112,13 @@ fn varies(destination: &Destination, owed: &Owed, name: &str) -> bool {
 
 /// Returns the share of each redelivery of a record with the key of this one. `total` gives the number after a record in the
 /// serial run. One that each record merely copies is no total.
-fn repeated_shares(inputs: &[Given], work: Work, total: impl Fn(Work) -> Option<f64>) -> Vec<i64> {
-    let is_copied = |&(work, total): &(Work, f64)| inputs[work].has_number(total);
-    let key = |work: Work| Vec::from_iter(inputs[work].key().map(|field| &field.value));
+fn repeated_shares(
+    inputs: &[Input],
+    work: InputIndex,
+    total: impl Fn(InputIndex) -> Option<f64>,
+) -> Vec<i64> {
+    let is_copied = |&(work, total): &(InputIndex, f64)| inputs[work].has_number(total);
+    let key = |work: InputIndex| Vec::from_iter(inputs[work].key().map(|field| &field.value));
     let mut stories: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for other in 0..inputs.len() {
         stories.entry(key(other)).or_default().extend(total(other).map(|total| (other, total)));
@@ -122,7 +126,7 @@ fn repeated_shares(inputs: &[Given], work: Work, total: impl Fn(Work) -> Option<
     if stories.values().flatten().all(is_copied) {
         return Vec::new();
     }
-    let steps = |story: &Vec<(Work, f64)>| {
+    let steps = |story: &Vec<(InputIndex, f64)>| {
         Vec::from_iter(story.windows(2).map(|pair| increment(pair[0].1, pair[1].1)))
     };
     let (story, known) =

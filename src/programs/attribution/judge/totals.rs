@@ -10,17 +10,19 @@ use retrial_plan::Irregularity::{Malformed, Tombstone};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
-    declared::is_empty_batch,
-    ids::Work,
-    items::{Fields, Item, MASKED, columns, payload},
-    judge::Judge,
-    ledger::{DELETED, Write},
+    judge::{
+        Judge,
+        declared::is_empty_batch,
+        ids::InputIndex,
+        items::{Fields, Item, MASKED, columns, payload},
+        ledger::{DELETED, Write},
+        repeats::{Growth, is_reachable, repeated, sums},
+        serial::Class,
+        spec::{Destination, Entry},
+        template::{contrast, differences, increment, number, quoted, words},
+        unexpected::{Leftover, Remains, is_waived, surplus},
+    },
     recording::FinalLogs,
-    repeats::{Growth, is_reachable, repeated, sums},
-    serial::Class,
-    template::{contrast, differences, increment, number, quoted, words},
-    terms::{Destination, Entry},
-    unexpected::{Leftover, Remains, is_waived, surplus},
 };
 
 /// The topic of each record that has been sent.
@@ -63,15 +65,15 @@ pub(crate) struct Totals<'t> {
 
 impl Totals<'_> {
     pub fn compare(&self) -> Vec<Finding> {
-        let Totals { judge: Judge { ledger, terms, .. }, destination, .. } = *self;
-        let may_count = |work: Work| {
+        let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
+        let may_count = |work: InputIndex| {
             !matches!(
                 ledger.waived.get(&ledger.inputs[work].origin),
                 Some(Some(Malformed | Tombstone))
             )
         };
         let is_partial = destination.needs_whole_input()
-            && terms.reached.keys().any(|class| self.is_unsent(class));
+            && spec.reached.keys().any(|class| self.is_unsent(class));
         if destination.has_totals() && (is_partial || self.extras().any(may_count)) {
             let what = "its total is known only for the producers' `records`. Let the `send` steps send exactly those";
             return vec![Finding::new(None, what, None)];
@@ -83,14 +85,14 @@ impl Totals<'_> {
     }
 
     /// Returns the inputs that the serial run does not have.
-    fn extras(&self) -> impl Iterator<Item = Work> {
+    fn extras(&self) -> impl Iterator<Item = InputIndex> {
         (0..self.judge.ledger.inputs.len())
             .filter(|work| matches!(self.judge.class(*work), Class::Extra(..)))
     }
 
     /// Returns how often one of those was delivered whose outputs here are unknown. Each time it may have added as much as any
     /// record does.
-    fn spare(&self) -> usize {
+    fn unspecified(&self) -> usize {
         let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
         let are_named = destination.unnamed.is_empty() && destination.entries.is_none();
         let unknown = self.extras().filter(|work| !are_named || ledger.is_waived(*work));
@@ -111,13 +113,13 @@ impl Totals<'_> {
 
     /// Returns the inputs whose share of a total may be missing: they were diverted, or were never owed.
     fn excused(&self) -> BTreeSet<&Class> {
-        let (effects, Judge { terms, ledger, .. }) = (self.remains().effects(), self.judge);
-        let excused = terms.reached.keys().filter(|class| {
+        let (effects, Judge { spec, ledger, .. }) = (self.remains().effects(), self.judge);
+        let excused = spec.reached.keys().filter(|class| {
             let (Class::Generated(..), work) = (class, self.judge.work(class)) else {
                 return false;
             };
             let is_diverted = work.is_some_and(|work| {
-                effects.contains(&(work, terms.alternative())) || ledger.is_waived(work)
+                effects.contains(&(work, spec.alternative())) || ledger.is_waived(work)
             });
             !self.is_unsent(class) && (is_diverted || !self.remains().is_owed(class))
         });
@@ -188,9 +190,9 @@ impl Totals<'_> {
                 }
             }
         }
-        let records = judge.terms.setup.owed.len().max(1);
+        let records = judge.spec.setup.owed.len().max(1);
         let all: usize = destination.unnamed.values().map(Vec::len).sum();
-        let mut spare = self.spare() * all.div_ceil(records).max(1);
+        let mut unspecified = self.unspecified() * all.div_ceil(records).max(1);
         let expected =
             destination.unnamed.keys().filter(|fields| destination.owner(fields).is_none());
         for fields in expected.chain(found.keys().copied()).collect::<BTreeSet<_>>() {
@@ -206,9 +208,9 @@ impl Totals<'_> {
             };
             let deviation = match writes.len().checked_sub(causes.len()) {
                 None if writes.len() + optional < causes.len() => Deviation::Shortfall,
-                Some(excess) if excess > spare => Deviation::Excess,
+                Some(excess) if excess > unspecified => Deviation::Excess,
                 excess => {
-                    spare -= excess.unwrap_or(0);
+                    unspecified -= excess.unwrap_or(0);
                     continue;
                 }
             };
@@ -264,7 +266,8 @@ impl Totals<'_> {
                     .is_none_or(|fields| key().any(|(name, own)| fields.get(name) != Some(own)))
             });
         }
-        let (excused, mut spare, mut findings) = (self.excused(), self.spare(), Vec::new());
+        let (excused, mut unspecified, mut findings) =
+            (self.excused(), self.unspecified(), Vec::new());
         for (entry, found) in pair(unmatched, &mut actual) {
             // A repeated or an excused record shifts the elements of a list, so an explanation takes that as one value.
             let entry = &Vec::from_iter(
@@ -320,10 +323,10 @@ impl Totals<'_> {
                 continue;
             }
             let is_known = self.has_free_content(write)
-                || !write.credits.is_empty()
+                || !write.matches.is_empty()
                 || entries.iter().flatten().any(|(_, value)| value.as_ref() == Some(&item.fields));
-            if is_known && spare > 0 {
-                spare -= 1;
+            if is_known && unspecified > 0 {
+                unspecified -= 1;
             } else {
                 findings.extend(self.surplus(write, surplus(is_known)));
             }
@@ -335,7 +338,7 @@ impl Totals<'_> {
         findings
     }
 
-    /// True if an entry has the value that it would have without some of the excused records, or with the spare ones.
+    /// True if an entry has the value that it would have without some of the excused records, or with the unspecified ones.
     fn is_explained(
         &self,
         entry: &[Version],
@@ -350,7 +353,7 @@ impl Totals<'_> {
             .map(|(_, value)| value.as_ref())
             .chain(owed.is_none().then_some(None));
         let Some((actual, goal)) =
-            actual.zip(goal(entry)).filter(|_| entry.len() + self.spare() > 1)
+            actual.zip(goal(entry)).filter(|_| entry.len() + self.unspecified() > 1)
         else {
             return latest.any(|value| value == actual);
         };
@@ -389,7 +392,7 @@ impl Totals<'_> {
             };
             let step = |at: usize| share(entry, at, name);
             let steps =
-                shares().map(|at| -step(at)).chain(vec![step(entry.len() - 1); self.spare()]);
+                shares().map(|at| -step(at)).chain(vec![step(entry.len() - 1); self.unspecified()]);
             !self.is_copied(entry, name) && sums(steps).contains(&increment(goal, value))
         };
         differences(actual, goal).iter().all(is_right)
@@ -492,13 +495,13 @@ impl Totals<'_> {
     /// An update for several records does not show the share of each. Returns what those of the redelivered ones may be: 1, as
     /// in a count, or the numbers in one of their fields. All records together must be able to reach the totals that way.
     fn single_shares(&self, name: &str) -> Vec<BTreeSet<i64>> {
-        let Totals { judge: Judge { ledger, terms, .. }, destination, .. } = *self;
+        let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
         if !destination.is_merged && !destination.needs_whole_input() {
             return Vec::new();
         }
         let entries = destination.entries.iter().flatten();
         let total: f64 = entries.filter_map(|entry| number(goal(entry)?, name)).sum();
-        let is_enough = |value: f64| value.abs() * terms.setup.owed.len() as f64 >= total.abs();
+        let is_enough = |value: f64| value.abs() * spec.setup.owed.len() as f64 >= total.abs();
         let mut columns = BTreeMap::from([("", vec![(1.0, true)])]);
         for input in &ledger.inputs {
             for field in payload(&input.content) {

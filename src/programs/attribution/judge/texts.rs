@@ -5,8 +5,8 @@
 
 use std::ops::Range;
 
-use crate::{
-    ids::{Work, has_digit},
+use crate::judge::{
+    ids::{InputIndex, has_digit},
     template::{Known, has_placeholder, read_value, skeleton, words},
 };
 
@@ -27,8 +27,8 @@ struct Text<'t> {
 pub(crate) fn split(
     text: &str,
     patterns: &[&str],
-    find: &dyn Fn(&str) -> Vec<Work>,
-) -> Option<Vec<(Option<Work>, String)>> {
+    find: &dyn Fn(&str) -> Vec<InputIndex>,
+) -> Option<Vec<(Option<InputIndex>, String)>> {
     let text = Text { text, words: words(text), patterns };
     let named = Vec::from_iter(text.words.iter().map(|word| find(word)));
     let ids = Vec::from_iter(

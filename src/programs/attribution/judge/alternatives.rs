@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_history::{Content, Field};
 use retrial_plan::{Alternative, longest_match};
 
-use crate::{
+use crate::judge::{
     ids::Slots,
     items::{Fields, Item, MASKED, columns, fields, without_indices},
-    ledger::Given,
+    ledger::Input,
     template::{Known, is_null, read_value},
 };
 
@@ -21,7 +21,7 @@ type Columns<'f> = BTreeMap<String, Vec<&'f str>>;
 pub(crate) fn has_content(
     alternative: &Alternative,
     item: &Item,
-    input: &Given,
+    input: &Input,
     usual: &Fields,
 ) -> bool {
     let repetitions = input.repetitions.iter().map(|(content, slots)| (content, slots));

@@ -10,15 +10,17 @@ use retrial_history::{Deviation, Field, Medium, Standing};
 use retrial_plan::Untested;
 
 use crate::{
-    ids::Work,
-    items::{Item, payload},
-    judge::Judge,
-    ledger::{DELETED, Write},
+    judge::{
+        Judge,
+        ids::InputIndex,
+        items::{Item, payload},
+        ledger::{DELETED, Write},
+        repeats::repeated,
+        serial::Class,
+        spec::Destination,
+        template::is_null,
+    },
     recording::FinalLogs,
-    repeats::repeated,
-    serial::Class,
-    template::is_null,
-    terms::Destination,
 };
 
 /// What an item is that has the id of a record, and counts for none.
@@ -54,9 +56,12 @@ impl<'r> Remains<'r> {
     }
 
     /// Returns the effects that exist, each with its input.
-    pub fn effects(&self) -> BTreeSet<(Work, usize)> {
+    pub fn effects(&self) -> BTreeSet<(InputIndex, usize)> {
         let writes = self.judge.ledger.writes.iter().filter(|write| write.copies(self.logs) > 0);
-        writes.flat_map(|write| &write.credits).map(|credit| (credit.work, credit.effect)).collect()
+        writes
+            .flat_map(|write| &write.matches)
+            .map(|matched| (matched.work, matched.effect))
+            .collect()
     }
 
     /// False for a request that was not accepted, and for a record that the group did not have to process.
@@ -70,17 +75,17 @@ impl<'r> Remains<'r> {
     }
 
     /// True for an input such as a malformed one, of which no serial run shows what its usual outputs contain.
-    fn is_bad(&self, work: Work) -> bool {
+    fn is_bad(&self, work: InputIndex) -> bool {
         self.judge.ledger.is_waived(work) && self.judge.ledger.inputs[work].rejection.is_none()
     }
 
     /// Classifies the items with an id at a destination that is compared for each record.
     pub fn leftovers(&self, destination: &Destination) -> Vec<(&'r Write, Leftover)> {
-        let (judge @ Judge { terms, ledger, .. }, mut all) = (self.judge, Vec::new());
+        let (judge @ Judge { spec, ledger, .. }, mut all) = (self.judge, Vec::new());
         let effects = LazyCell::new(|| self.effects());
-        let classify = |write: &Write, item: &Item, work: Work| {
+        let classify = |write: &Write, item: &Item, work: InputIndex| {
             let (class, has) = (judge.class(work), |effect| effects.contains(&(work, effect)));
-            if self.is_bad(work) || !terms.reached.contains_key(&class) {
+            if self.is_bad(work) || !spec.reached.contains_key(&class) {
                 return Leftover::Covered;
             }
             let owes = !destination.effects(&class).is_empty();
@@ -95,7 +100,7 @@ impl<'r> Remains<'r> {
                 || repeated(&ledger.inputs, |work| judge.class(work), destination, item).is_some();
             if !destination.effects(&class).all(has) {
                 let is_lost =
-                    self.is_owed(&class) && !ledger.is_waived(work) && !has(terms.alternative());
+                    self.is_owed(&class) && !ledger.is_waived(work) && !has(spec.alternative());
                 return match difference.filter(|fields| !fields.is_empty()) {
                     Some(fields) if is_lost && !is_permitted => {
                         Leftover::Wrong(fields.into_keys().collect())
@@ -106,7 +111,7 @@ impl<'r> Remains<'r> {
             }
             let is_restated = item.is_expected
                 && ledger.inputs[work].receipts.len() > 1
-                && terms.setup.stateful.contains(&destination.name);
+                && spec.setup.stateful.contains(&destination.name);
             match difference.filter(|_| is_restated) {
                 _ if is_known => Leftover::Repetition,
                 Some(fields) => Leftover::Restated(fields.into_keys().collect()),
@@ -182,8 +187,8 @@ impl<'r> Remains<'r> {
 
     /// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.
     pub fn doubtful(&self, reads: impl Fn(&str) -> bool) -> Vec<&'r Write> {
-        let terms = self.judge.terms;
-        let compared = terms.destinations.values().filter(|own| own.entries.is_none());
+        let spec = self.judge.spec;
+        let compared = spec.destinations.values().filter(|own| own.entries.is_none());
         let leftovers = compared.flat_map(|destination| {
             self.leftovers(destination).into_iter().filter_map(|(write, leftover)| match leftover {
                 Leftover::Covered | Leftover::Wrong(_) | Leftover::Repetition => None,
@@ -191,7 +196,7 @@ impl<'r> Remains<'r> {
                 _ => destination.asked.is_some().then_some(write),
             })
         });
-        let known = terms.destinations.values().chain(terms.emptied.values());
+        let known = spec.destinations.values().chain(spec.emptied.values());
         let overwritten = known.flat_map(|destination| self.overwritten(destination));
         // Others may have read an entry before it was removed, unless it was on the program's own disk. A record that was only put
         // aside for a retry is judged by what becomes of it.
@@ -199,7 +204,7 @@ impl<'r> Remains<'r> {
             write.next.is_some()
                 && write.store != write.output.by
                 && write.assumptions.is_empty()
-                && terms.setup.select(Some(&write.output.destination)).next().is_none()
+                && spec.setup.select(Some(&write.output.destination)).next().is_none()
         });
         let others = self.writes().chain(removed).filter(|write| {
             let topic = write.output.destination.strip_prefix("topic ");
@@ -211,16 +216,16 @@ impl<'r> Remains<'r> {
 
     /// True if no entry of the contract and no comparison covers a write.
     fn is_uncompared(&self, write: &Write) -> bool {
-        let (Judge { terms, ledger, .. }, output) = (self.judge, &write.output);
+        let (Judge { spec, ledger, .. }, output) = (self.judge, &write.output);
         let name = &output.destination;
-        if !terms.has_serial_run
+        if !spec.has_serial_run
             || self.is_delegated(write)
             || matches!(output.medium, Medium::Printed | Medium::View)
-            || terms.declared.iter().any(|entry| entry.is_match(output))
+            || spec.declared.iter().any(|entry| entry.is_match(output))
         {
             return false;
         }
-        if let Some(destination) = terms.destinations.get(name) {
+        if let Some(destination) = spec.destinations.get(name) {
             // Totals leave out the removal of an entry that is older than the trial.
             let is_left_out = |item: &Item| item.named.is_empty() || destination.entries.is_some();
             let is_new_removal = write.is_bare_removal()
@@ -242,22 +247,22 @@ impl<'r> Remains<'r> {
             return (is_new_removal || is_only_counted)
                 && !(destination.has_background || self.quotes_bad_record(write, true));
         }
-        let standing = terms.setup.select(Some(name)).next().map(|known| &known.standing);
+        let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
         // A bad record may be put aside anywhere, and a tombstone may remove the entries of its key.
         let is_usual = standing.is_some() || write.is_bare_removal();
         if self.quotes_bad_record(write, is_usual) {
             return false;
         }
-        let is_covered = |item: &Item, work: Work| {
+        let is_covered = |item: &Item, work: InputIndex| {
             // Where the serial run leaves nothing, neither does a removal or an entry that expires.
-            let reached = terms.reached.get(&self.judge.class(work));
+            let reached = spec.reached.get(&self.judge.class(work));
             (self.is_bad(work) && (is_usual || !ledger.is_malformed(work)))
-                || write.credits.iter().any(|credit| credit.work == work)
+                || write.matches.iter().any(|matched| matched.work == work)
                 || self.judge.is_permitted(output, item, work)
                 || reached.is_some_and(|all| !write.is_lasting() && all.contains(name))
         };
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
-            [] => standing.is_none() || terms.must_remove(write),
+            [] => standing.is_none() || spec.must_remove(write),
             works => works.iter().any(|work| !is_covered(item, *work)),
         };
         !matches!(standing, Some(Standing::NotJudged(_)))
@@ -267,7 +272,7 @@ impl<'r> Remains<'r> {
 
 /// True if the contract lets a program write anything further to a destination.
 pub(crate) fn is_waived(judge: &Judge<'_>, output: &str) -> bool {
-    let contract = &judge.terms.setup.contract;
+    let contract = &judge.spec.setup.contract;
     // `waive."*"` does not reach into an output that is required.
     contract.waiver(output).is_some()
         || contract.waive.contains_key(&Untested::Unexpected(output).to_string())

@@ -8,7 +8,7 @@ use retrial_history::{Content, Field};
 use rustc_hash::FxHashMap as HashMap;
 
 /// The index of an input in its ledger. Redeliveries, resends and copies in retry topics share it.
-pub(crate) type Work = usize;
+pub(crate) type InputIndex = usize;
 
 /// The words of an input, by the names that a contract has for them: `value.id`, `value.items.0.sku`, `value.text#3`.
 pub(crate) type Slots = BTreeMap<String, String>;
@@ -25,16 +25,16 @@ const MAX_LENGTH: usize = 128;
 #[derive(Default)]
 pub(crate) struct Ids {
     /// In lower case. `None` for a word that several inputs have.
-    owners: HashMap<String, Option<Work>>,
+    owners: HashMap<String, Option<InputIndex>>,
     /// By their first byte, the lengths of the ids in descending order.
     lengths: Vec<Vec<usize>>,
     /// See [`Ids::add_short`].
-    short: HashMap<String, Option<Work>>,
+    short: HashMap<String, Option<InputIndex>>,
 }
 
 impl Ids {
     /// Adds an id of this input.
-    pub fn add(&mut self, id: &str, work: Work) {
+    pub fn add(&mut self, id: &str, work: InputIndex) {
         // A UUID is often stored without its hyphens.
         let unhyphenated = (id.len() > LONG).then(|| id.replace('-', ""));
         for spelling in unhyphenated.iter().map(String::as_str).chain([id]) {
@@ -51,13 +51,13 @@ impl Ids {
     }
 
     /// Adds an id that counts only as the whole value of a field in which an id is expected.
-    pub fn add_short(&mut self, id: &str, work: Work) {
+    pub fn add_short(&mut self, id: &str, work: InputIndex) {
         let owner = self.short.entry(id.to_owned()).or_insert(Some(work));
         *owner = owner.filter(|owner| *owner == work);
     }
 
     /// Removes the ids of this input.
-    pub fn remove(&mut self, work: Work) {
+    pub fn remove(&mut self, work: InputIndex) {
         self.owners.retain(|_, owner| *owner != Some(work));
         self.short.retain(|_, owner| *owner != Some(work));
     }
@@ -73,17 +73,17 @@ impl Ids {
     }
 
     /// Returns the input of which this is a short id.
-    pub fn find_short(&self, value: &str) -> Option<Work> {
+    pub fn find_short(&self, value: &str) -> Option<InputIndex> {
         *self.short.get(value)?
     }
 
     /// Returns the input of each id in the name and the value of a field.
-    pub fn find_in(&self, field: &Field) -> Vec<Work> {
+    pub fn find_in(&self, field: &Field) -> Vec<InputIndex> {
         [self.find(&field.name), self.find(&field.value)].concat()
     }
 
     /// Returns the input of each id in the text, from left to right. Of ids that overlap, the longest counts.
-    pub fn find(&self, text: &str) -> Vec<Work> {
+    pub fn find(&self, text: &str) -> Vec<InputIndex> {
         let text = text.to_ascii_lowercase();
         // `order-1` is not in `order-12`, nor in `reorder-1`.
         let is_edge = |at: usize| match text.as_bytes().get(at.wrapping_sub(1)..=at) {
@@ -95,10 +95,11 @@ impl Ids {
         let (mut found, mut at) = (Vec::new(), 0);
         while at < text.len() {
             let lengths = self.lengths.get(usize::from(text.as_bytes()[at])).into_iter().flatten();
-            let mut lengths =
-                lengths.filter(|it| **it >= LONG || (is_edge(at) && is_edge(at + **it)));
-            let id =
-                lengths.find_map(|it| Some((*it, (*self.owners.get(text.get(at..at + it)?)?)?)));
+            let mut lengths = lengths
+                .filter(|length| **length >= LONG || (is_edge(at) && is_edge(at + **length)));
+            let id = lengths.find_map(|length| {
+                Some((*length, (*self.owners.get(text.get(at..at + length)?)?)?))
+            });
             found.extend(id.map(|(_, work)| work));
             at += id.map_or(1, |(length, _)| length);
         }
@@ -108,7 +109,8 @@ impl Ids {
 
 /// Splits a text into words: `order-3`, `17`, a UUID.
 pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
-    let words = text.split(|it: char| !(it.is_alphanumeric() || "-_".contains(it)));
+    let words =
+        text.split(|character: char| !(character.is_alphanumeric() || "-_".contains(character)));
     words.map(|word| word.trim_matches(['-', '_'])).filter(|word| !word.is_empty())
 }
 
@@ -117,7 +119,8 @@ pub(crate) fn slots(content: &Content) -> Slots {
     let mut by_name: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for field in &content.fields {
         let is_plain = |character: char| character.is_alphanumeric() || "._-".contains(character);
-        let name = field.name.replace('[', ".").replace(']', "").replace(|it| !is_plain(it), "_");
+        let name =
+            field.name.replace('[', ".").replace(']', "").replace(|other| !is_plain(other), "_");
         by_name.entry(name).or_default().extend(words(&field.value));
     }
     let mut slots = Slots::new();
@@ -131,12 +134,12 @@ pub(crate) fn slots(content: &Content) -> Slots {
 }
 
 pub(crate) fn has_digit(text: &str) -> bool {
-    text.bytes().any(|it| it.is_ascii_digit())
+    text.bytes().any(|byte| byte.is_ascii_digit())
 }
 
 /// True for a word that a program would not write by chance.
 pub(crate) fn is_unmistakable(word: &str) -> bool {
-    let is_hex = word.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_hex = word.bytes().all(|byte| byte.is_ascii_hexdigit());
     let shortest = if is_hex { MIN_HEX_LENGTH } else { MIN_LENGTH };
     has_digit(word) && (shortest..=MAX_LENGTH).contains(&word.len())
 }
@@ -144,7 +147,7 @@ pub(crate) fn is_unmistakable(word: &str) -> bool {
 /// True for a part of an RFC 3339 time, and for a Unix time from 2023 to 2033. A program may read the same time from its
 /// own clock, while it works on another input.
 pub(crate) fn is_time(word: &str) -> bool {
-    let is_number = |text: &str| text.bytes().all(|it| it.is_ascii_digit());
+    let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     let is_unix =
         is_number(word) && [10, 13, 16, 19].contains(&word.len()) && ("17".."20").contains(&word);
     let is_date = matches!(word.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..])

@@ -18,9 +18,9 @@ use retrial_plan::{
     CausedOutput, ContractPlan, EffectKind, Plan, Untested, matches_masked, matches_pattern,
 };
 
-use crate::{
+use crate::judge::{
     declared::Declared,
-    ids::{Work, is_time},
+    ids::{InputIndex, is_time},
     items::{Fields, Item, Layout, MASKED, is_masked},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
@@ -32,7 +32,7 @@ const MAX_DIFFERENCES: usize = 20;
 
 /// What each input of a group or a caller owes.
 #[derive(Default, Debug)]
-pub struct Terms {
+pub struct Spec {
     /// The destinations that are compared.
     pub(crate) destinations: BTreeMap<Arc<str>, Destination>,
     /// The destinations that each input reached, even if nothing of it stayed there.
@@ -52,7 +52,7 @@ pub struct Terms {
     pub(crate) setup: Arc<ContractSetup>,
 }
 
-/// The terms for one destination.
+/// The spec for one destination.
 #[derive(Default, Debug)]
 pub(crate) struct Destination {
     pub name: Arc<str>,
@@ -62,7 +62,7 @@ pub(crate) struct Destination {
     pub templates: Vec<CausedOutput>,
     /// The index of its first effect. Each output that an input owes here is one effect.
     pub first_effect: usize,
-    pub owed: BTreeMap<Class, Vec<Owed>>,
+    pub owed: BTreeMap<Class, Vec<Expected>>,
     /// The outputs without an id, each with the input that caused it, where that is known. One that occurs once is owed too.
     pub unnamed: BTreeMap<Fields, Vec<Option<Class>>>,
     /// See [`ContractPlan::intermediate`].
@@ -93,7 +93,7 @@ pub(crate) struct Destination {
 
 /// One output that an input owes.
 #[derive(Clone, Debug)]
-pub(crate) struct Owed {
+pub(crate) struct Expected {
     /// An index into the templates.
     pub template: usize,
     /// Its fields in the serial run, as they are compared; `None` if the run does not have this input.
@@ -106,8 +106,8 @@ pub(crate) struct Owed {
 
 /// An output of the serial run that matches a template.
 #[derive(Clone)]
-pub(crate) struct Match {
-    pub work: Work,
+pub(crate) struct SerialOutput {
+    pub work: InputIndex,
     pub item: Item,
     /// Its fields as they are compared. Long values are abridged.
     pub fields: Fields,
@@ -116,21 +116,21 @@ pub(crate) struct Match {
 /// The values of an entry that several inputs write, each with its input. `None` stands for a removal.
 pub(crate) type Entry = Vec<(Option<Class>, Option<Fields>)>;
 
-impl Terms {
-    /// Returns the terms of a program that cannot be judged. `why` ends with the remedy.
+impl Spec {
+    /// Returns the spec of a program that cannot be judged. `why` ends with the remedy.
     pub fn failed(why: String) -> Self {
         let setup = ContractSetup { problem: Some(why), ..ContractSetup::default() };
-        Terms { setup: Arc::new(setup), ..Terms::default() }
+        Spec { setup: Arc::new(setup), ..Spec::default() }
     }
 
-    /// Returns the terms of a program that is wrong without faults.
+    /// Returns the spec of a program that is wrong without faults.
     pub fn breached(breach: Breach) -> Self {
         let problem = Some(format!("it {breach}"));
         let setup = ContractSetup { problem, breach: Some(breach), ..ContractSetup::default() };
-        Terms { setup: Arc::new(setup), ..Terms::default() }
+        Spec { setup: Arc::new(setup), ..Spec::default() }
     }
 
-    /// Returns the terms of a group, a caller or an input that has only hand-written entries. `ids` returns a contract
+    /// Returns the spec of a group, a caller or an input that has only hand-written entries. `ids` returns a contract
     /// that lists those of its samples.
     pub(crate) fn hand_written(
         plan: &Plan,
@@ -144,9 +144,9 @@ impl Terms {
             ids()
         };
         let setup = Arc::new(ContractSetup { contract, ..ContractSetup::default() });
-        let mut terms = Terms { declared, setup, ..Terms::default() };
-        terms.number_effects();
-        terms
+        let mut spec = Spec { declared, setup, ..Spec::default() };
+        spec.number_effects();
+        spec
     }
 
     /// Applies a contract to the serial run of the group or caller with this name.
@@ -156,7 +156,7 @@ impl Terms {
         run.merge(&contract);
         let run = &*run;
         let (reads, declared) = (run.reads.clone(), Declared::all(plan, name));
-        let mut terms = Terms { reads, declared, has_serial_run: true, ..Terms::default() };
+        let mut spec = Spec { reads, declared, has_serial_run: true, ..Spec::default() };
         let mut setup = ContractSetup { contract, ..ContractSetup::default() };
         let mut differences = gone(&setup.contract, run);
         for output in run.destinations() {
@@ -165,9 +165,9 @@ impl Terms {
                     differences.extend(destination.apply(plan, &setup.contract.ids, run).1);
                     let standing = destination.standing();
                     if !destination.templates.is_empty() {
-                        terms.destinations.insert(output.clone(), destination);
+                        spec.destinations.insert(output.clone(), destination);
                     } else if !destination.has_background {
-                        terms.emptied.insert(output.clone(), destination);
+                        spec.emptied.insert(output.clone(), destination);
                     }
                     standing
                 }
@@ -178,14 +178,14 @@ impl Terms {
         }
         if !differences.is_empty() {
             differences.truncate(MAX_DIFFERENCES);
-            return Terms::breached(Breach::Differs(differences));
+            return Spec::breached(Breach::Differs(differences));
         }
-        terms.number_effects();
-        terms.covered = terms.covered(run);
-        terms.add_inputs(plan, run, &mut setup);
-        setup.untested = terms.untested(plan, name, &setup, run);
-        setup.problem = terms.problem(&setup, run);
-        Terms { setup: Arc::new(setup), ..terms }
+        spec.number_effects();
+        spec.covered = spec.covered(run);
+        spec.add_inputs(plan, run, &mut setup);
+        setup.untested = spec.untested(plan, name, &setup, run);
+        setup.problem = spec.problem(&setup, run);
+        Spec { setup: Arc::new(setup), ..spec }
     }
 
     fn number_effects(&mut self) {
@@ -246,7 +246,7 @@ impl Terms {
     /// Returns [`ContractSetup::stateful`]. Two consecutive samples of one key show such an output, if they are equal apart
     /// from their ids and numbers, and their outputs differ in more than copies of those. So do equal records of a key that recurs.
     fn stateful(&self, contract: &ContractPlan, run: &SerialRun) -> Vec<Arc<str>> {
-        let shape = |work: Work| {
+        let shape = |work: InputIndex| {
             let ids = contract.ids.get(&run.samples[work]).map_or(&[][..], Vec::as_slice);
             let slots = run.ledger.inputs[work].slots().iter().filter_map(|(slot, word)| {
                 let is_varied = ids.contains(slot) || word.parse::<u32>().is_ok();
@@ -256,7 +256,7 @@ impl Terms {
             });
             Vec::from_iter(slots)
         };
-        let contents = |destination: &Destination, work: Work| {
+        let contents = |destination: &Destination, work: InputIndex| {
             let (sample, input) = (&run.samples[work], run.ledger.inputs[work].slots());
             let own = destination.templates.iter();
             let own = own.filter(|cause| cause.sample.as_ref() == Some(sample));
@@ -268,7 +268,7 @@ impl Terms {
             });
             Vec::from_iter(computed)
         };
-        let works: BTreeMap<_, Work> = run.classes.iter().zip(0..).collect();
+        let works: BTreeMap<_, InputIndex> = run.classes.iter().zip(0..).collect();
         let works = Vec::from_iter(works.into_values());
         let mut pairs = Vec::from_iter(works.windows(2).map(|pair| (pair[0], pair[1])));
         pairs.retain(|&(first, second)| {
@@ -319,7 +319,8 @@ impl Terms {
             .filter(|write| self.destinations.contains_key(&write.output.destination));
         let replies = compared.filter_map(|write| {
             write.during.filter(|work| {
-                let follows = |named: Work| run.classes[*work].follows(&run.classes[named], plan);
+                let follows =
+                    |named: InputIndex| run.classes[*work].follows(&run.classes[named], plan);
                 run.ledger.is_reply(*work)
                     || (plan.has_followers() && run.causes(write).into_iter().any(follows))
             })
@@ -349,14 +350,16 @@ impl Terms {
         all.into_iter().map(|(what, why)| Question::untested(name, what, &why)).collect()
     }
 
-    /// Returns [`Terms::covered`].
+    /// Returns [`Spec::covered`].
     fn covered(&self, run: &SerialRun) -> Vec<usize> {
         let is_covered = |index: &usize| {
             let outputs = run.ledger.writes.iter().map(|write| &write.output);
             let mut own =
                 outputs.filter(|output| self.declared[*index].is_match(output)).peekable();
             own.peek().is_some()
-                && own.all(|output| self.required().any(|it| it.name == output.destination))
+                && own.all(|output| {
+                    self.required().any(|required| required.name == output.destination)
+                })
         };
         self.owed_by_all().filter(is_covered).collect()
     }
@@ -501,7 +504,7 @@ fn gaps(
 }
 
 /// Describes how the outputs of the first record differ from [`CausedOutput::first`], unless one of them has those values.
-fn describe_first(cause: &CausedOutput, matches: &[Match]) -> Option<String> {
+fn describe_first(cause: &CausedOutput, matches: &[SerialOutput]) -> Option<String> {
     let expected: Fields = cause.first.clone().into_iter().collect();
     let own = matches.iter().take_while(|output| output.work == matches[0].work).map(|output| {
         let mut actual = output.fields.clone();
@@ -585,7 +588,7 @@ impl Destination {
         plan: &Plan,
         contract: &ContractPlan,
         run: &SerialRun,
-    ) -> Result<(Self, Vec<Vec<Match>>), String> {
+    ) -> Result<(Self, Vec<Vec<SerialOutput>>), String> {
         let Ok(mut destination) = Destination::new(name, contract, run) else {
             return Ok(Default::default());
         };
@@ -599,7 +602,7 @@ impl Destination {
         plan: &Plan,
         ids: &IndexMap<String, Vec<String>>,
         run: &SerialRun,
-    ) -> (Vec<Vec<Match>>, Vec<String>) {
+    ) -> (Vec<Vec<SerialOutput>>, Vec<String>) {
         let mut matches = vec![Vec::new(); self.templates.len()];
         let observed = run.observe(&self.name, &self.layout);
         let mut by_work = vec![Vec::new(); run.classes.len()];
@@ -615,7 +618,7 @@ impl Destination {
                     let abridged = fields
                         .iter()
                         .map(|(name, value)| (name.clone(), template::abridged(value)));
-                    matches[template].push(Match {
+                    matches[template].push(SerialOutput {
                         work,
                         item: output.item.clone(),
                         fields: abridged.collect(),
@@ -660,7 +663,7 @@ impl Destination {
     fn assign(
         &self,
         run: &SerialRun,
-        work: Work,
+        work: InputIndex,
         outputs: &[&Observed<'_>],
     ) -> (Vec<Option<(usize, Fields)>>, Vec<usize>) {
         let is_own = |cause: &CausedOutput| cause.sample.as_ref() == Some(&run.samples[work]);
@@ -752,14 +755,15 @@ impl Destination {
             let fields = self.compared(&output.item.fields).unwrap_or(fields);
             return self.unnamed.entry(fields).or_default().push(class);
         }
-        let general = Owed { template, fields: None, is_named: true, position: output.write.event };
+        let general =
+            Expected { template, fields: None, is_named: true, position: output.write.event };
         let times = cause.times.unwrap_or(1) as usize;
         let extra = self.owed.entry(class.extra(plan)).or_default();
         if extra.iter().filter(|owed| owed.template == template).count() < times {
             extra.push(general.clone());
         }
         if matches!(class, Class::Generated(..)) {
-            let own = Owed { fields: Some(fields), ..general };
+            let own = Expected { fields: Some(fields), ..general };
             self.owed.entry(class.clone()).or_default().push(own);
         }
     }
@@ -768,7 +772,7 @@ impl Destination {
     fn keep_totals(&mut self, run: &SerialRun) {
         for (fields, causes) in &self.unnamed {
             if let [Some(class)] = &causes[..] {
-                let owed = Owed {
+                let owed = Expected {
                     template: 0,
                     fields: Some(fields.clone()),
                     is_named: false,

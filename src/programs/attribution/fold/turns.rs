@@ -3,17 +3,17 @@
 //! A wrong total belongs to no record, or even equals what an earlier one owes. But a process works on the records of a key in
 //! turn, so the order shows which value was expected. That only explains a missing output, and no verdict depends on it.
 
-use crate::{
-    ids::Work,
-    judge::Judge,
-    ledger::{Given, Write},
+use crate::judge::{
+    Judge,
+    ids::InputIndex,
+    ledger::{Input, Write},
     template::contrast,
 };
 
 /// The delivery for which a write was made.
 pub(crate) struct Turn {
     /// Its input and its receipt, after those of the key that the process has skipped.
-    pub receipts: Vec<(Work, usize)>,
+    pub receipts: Vec<(InputIndex, usize)>,
     /// The first effect of the destination.
     pub effect: usize,
     /// How the write differs from what it owes, if it does.
@@ -21,15 +21,15 @@ pub(crate) struct Turn {
 }
 
 /// `owner` is the input for which the write counts.
-pub(crate) fn turn(judge: &Judge<'_>, write: &Write, owner: Option<Work>) -> Option<Turn> {
-    let (Judge { terms, ledger, .. }, output) = (judge, &write.output);
-    let destination = terms.destinations.get(&output.destination).filter(|destination| {
-        destination.entries.is_none() && terms.setup.stateful.contains(&output.destination)
+pub(crate) fn turn(judge: &Judge<'_>, write: &Write, owner: Option<InputIndex>) -> Option<Turn> {
+    let (Judge { spec, ledger, .. }, output) = (judge, &write.output);
+    let destination = spec.destinations.get(&output.destination).filter(|destination| {
+        destination.entries.is_none() && spec.setup.stateful.contains(&output.destination)
     })?;
     let items = write.items(&ledger.ids, &destination.layout);
     let [item] = &items[..] else { return None };
     let actual = destination.compared(&item.fields).filter(|_| item.named.is_empty())?;
-    let has_key = |input: &Given| {
+    let has_key = |input: &Input| {
         input.key().next().is_some()
             && input.key().all(|key| item.fields.values().any(|value| **value == *key.value))
     };

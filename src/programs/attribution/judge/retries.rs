@@ -8,15 +8,15 @@ use std::{
 use retrial_history::{EventId, Output, RecordId};
 use retrial_plan::ContractPlan;
 
-use crate::{
-    ids::{Work, is_time, is_unmistakable, words},
+use crate::judge::{
+    ids::{InputIndex, is_time, is_unmistakable, words},
     items::is_masked,
     ledger::{Ledger, Write},
 };
 
 /// An aborted send after which the work on this input has committed an equal one.
 pub(crate) struct Retried {
-    pub work: Work,
+    pub work: InputIndex,
     pub send: Arc<Output>,
     /// True if that went to another partition.
     pub has_moved: bool,
