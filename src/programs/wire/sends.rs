@@ -8,7 +8,7 @@
 //! 3. Anything else is a new send, even if it reuses a sequence number.
 //!
 //! Rule 2 is a guess if the program also sends that content repeatedly on purpose, or if the send has no sequence
-//! number and still awaits its response. Then both keep their own outcome. Each guess is reported as uncertain.
+//! number and has not failed. Then both keep their own outcome. Each guess is reported as uncertain.
 //!
 //! These rules compare sends within one process and one [`Scope`]. If the scenario declares a program's records
 //! `unique`, equal content on one topic is always the same record, from whichever process, producer or transaction of
@@ -204,11 +204,11 @@ impl Sends {
         equals.is_suspect |=
             failed.or(slow).is_some() || (was_buffered && matches!(scope, Scope::Client(_)));
         equals.is_repeated |= earlier.is_none() && equals.last.is_some();
-        // Nothing on the wire says whether the client has given up on that request.
+        // Nothing on the wire says whether the client has given up on that request, or has discarded its response.
         let may_be_other = !self.are_unique
             && failed.is_none()
             && record.sequenced.is_none()
-            && earlier.is_some_and(|index| all[index].status == Status::Open);
+            && earlier.is_some();
         let relation = earlier.map_or(Relation::New, |index| {
             let Attempt { last, status, began, .. } = &all[index];
             let is_other_call = last.timestamp != record.timestamp

@@ -206,10 +206,11 @@ fn an_equal_record_after_a_slow_acknowledgement_may_be_a_resend() {
 }
 
 #[test]
-fn a_batch_is_retried_although_its_late_acknowledgement_arrived() {
-    for (timestamp, is_retry) in [(5, true), (6, false)] {
+fn a_batch_is_retried_after_its_late_acknowledgement_only_if_records_are_unique() {
+    for (timestamp, is_retry) in [(5, true), (5, false), (6, false)] {
         let mut app = Process::new();
         app.is_librdkafka();
+        app.wire.expect_unique_records(is_retry);
         let sent = app.send(&["a"], 5, PLAIN);
         app.wait(2);
         app.produced(sent, None);
