@@ -205,10 +205,8 @@ impl Sends {
             failed.or(slow).is_some() || (was_buffered && matches!(scope, Scope::Client(_)));
         equals.is_repeated |= earlier.is_none() && equals.last.is_some();
         // Nothing on the wire says whether the client has given up on that request, or has discarded its response.
-        let may_be_other = !self.are_unique
-            && failed.is_none()
-            && record.sequenced.is_none()
-            && earlier.is_some();
+        let may_be_other =
+            !self.are_unique && failed.is_none() && record.sequenced.is_none() && earlier.is_some();
         let relation = earlier.map_or(Relation::New, |index| {
             let Attempt { last, status, began, .. } = &all[index];
             let is_other_call = last.timestamp != record.timestamp
