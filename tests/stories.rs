@@ -36,6 +36,13 @@ fn a_running_total_must_survive_a_restart() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_story_is_kept_if_only_its_last_record_causes_an_output() {
+    let report = check("flags", &[PAYMENT], &["--only=kill", "--pairs=0", "--fail-fast"], 1);
+    assert_has(&report, &["gets 3 records", "✗ ledger", "bank/flags"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_total_after_a_dead_letter_is_unknown_until_it_is_masked() {
     let permit = "--set=contract.ledger.permit.'topic unchecked'.reason='on call replays them'";
     let flags = ["--only=error", "--pairs=0", "--fail-fast", permit];

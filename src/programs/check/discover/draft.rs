@@ -343,6 +343,11 @@ impl<'p> Draft<'p> {
         all.extend(rejected.map(|(_, chain)| {
             of_input(&chain.origins(), "the program accepts no copy of it with other ids", false)
         }));
+        for (entity, output) in (0..input.chains.len()).filter_map(|chain| input.unreached(chain)) {
+            let why =
+                format!("only several records with one {entity} cause it. Pass them as samples");
+            all.push(of_input(&format!("that reaches {output}"), &why, false));
+        }
         let own: SortedSet<_> = services.iter().flat_map(Service::inputs).cloned().collect();
         if own.is_empty() {
             return all;

@@ -5,8 +5,8 @@
 //! record owes is in the contract.
 //!
 //! A story takes the place of its variant if the program accepts it, and if it tests something new: the order of a key,
-//! a number that the program remembers, an entry that events update, or one that returns after its removal.
-//! Others would only get a longer contract.
+//! a number that the program remembers, an entry that events update, one that returns after its removal, or an output that no
+//! single record causes. Others would only get a longer contract.
 
 use std::{cmp::Reverse, sync::Arc, time::Duration};
 
@@ -180,6 +180,20 @@ impl Effects {
     /// of two entities, as a running total does. A time or a serial key differs for those too.
     fn totals<'e>(&'e self, single: &'e Effects, step: usize) -> Vec<&'e Arc<str>> {
         changed([&self.numbers, &single.numbers], step)
+    }
+
+    /// True if a later record of a story changes a total or, if they are events, any value.
+    fn remembers(&self, story: &Variant, single: &Effects) -> bool {
+        (1..story.samples.len()).any(|step| {
+            !self.totals(single, step).is_empty()
+                || (story.kind == StoryKind::Events
+                    && !changed([&self.texts, &single.texts], step).is_empty())
+        })
+    }
+
+    /// Returns the destinations that have got its ids, and no work of these others.
+    fn new_outputs<'e>(&'e self, others: [&'e Effects; 2]) -> impl Iterator<Item = &'e Arc<str>> {
+        self.named.iter().filter(move |name| others.iter().all(|other| !other.work.contains(*name)))
     }
 
     /// True if the records of a story add to entries, and cause nothing else that depends on their order.
@@ -459,12 +473,11 @@ impl Input {
                         _ if *kind == StoryKind::Unordered => {
                             !self.needs_order && !has_store && story.only_accumulates(told, effects)
                         }
+                        _ if story.new_outputs([original, effects]).next().is_some() => true,
                         1 if Some(*own) == first
                             && (self.needs_order
                                 || has_store
-                                || !story.totals(effects, 1).is_empty()
-                                || (*kind == StoryKind::Events
-                                    && !changed([&story.texts, &effects.texts], 1).is_empty())) =>
+                                || story.remembers(told, effects)) =>
                         {
                             true
                         }
@@ -482,6 +495,16 @@ impl Input {
             },
         );
         Some(story.map_or((variant, effects), |(_, variant, effects)| (variant, effects)))
+    }
+
+    /// Returns an output that an accepted story of a chain has caused and that its best variant lacks, with the story's entity.
+    pub fn unreached(&self, chain: usize) -> Option<(&str, &Arc<str>)> {
+        let (original, (_, best)) = (self.tried.get(&(chain, None))?, self.best(chain)?);
+        self.chains[chain].variants.iter().enumerate().find_map(|(index, variant)| {
+            let story = self.tried.get(&(chain, Some(index)))?;
+            let output = story.new_outputs([original, best]).find(|_| story.follows(original));
+            variant.entity.as_deref().zip(output)
+        })
     }
 
     fn untried(&self, chain: usize) -> impl Iterator<Item = Id> {
