@@ -243,7 +243,10 @@ impl Keyspace {
         self.push(destination, medium, by, change(entry.into()), content);
     }
 
-    fn add_key(&mut self, (_, key): &Key) -> &mut Decoder {
+    fn add_key(&mut self, (database, key): &Key) -> &mut Decoder {
+        if *database != 0 {
+            self.decoder.scalar("database", &database.to_string());
+        }
         match str::from_utf8(key) {
             Ok(text) => self.decoder.scalar(Field::KEY, text),
             Err(_) => self.decoder.bytes(Field::KEY, key),
