@@ -32,6 +32,8 @@ def run(command, directory, venv=WORK / "venv"):
     process = subprocess.run(command, cwd=directory, env=env, capture_output=True, text=True)
     if process.returncode not in (0, 1):
         print(f"exit code {process.returncode}: {(process.stdout + process.stderr)[-1000:]}", file=sys.stderr)
+    for result in re.findall(r"^(?:PASS|FAIL) .*", process.stdout, re.M):
+        print(result, flush=True)
 
 
 def shape(shape, retrial):
@@ -50,19 +52,20 @@ def service(file, retrial):
     records = file.with_suffix(".jsonl").name if file.with_suffix(".jsonl").exists() else "records.jsonl"
     faults = re.search(r"^# Faults: (\S+)", file.read_text(), re.M)
     with tempfile.TemporaryDirectory() as out:
-        run([retrial, "check", "--jobs=1", "--pairs=0", f"--only={faults[1] if faults else 'error'}", f"--out={out}",
+        run([retrial, "check", "--jobs=1", "--pairs=0", "--fail-fast", f"--only={faults[1] if faults else 'error'}", f"--out={out}",
              f"--records={records}", "--", "python3", file.name], file.parent)
 
 
 def scenarios(source, build, retrial):
     directory = shutil.copytree(source, WORK / "corpus" / source.name, dirs_exist_ok=True)
-    venv = "python3 -m venv venv && venv/bin/" if build.startswith("pip ") else ""
-    subprocess.run(venv + build, shell=True, cwd=directory, check=True, stdout=subprocess.DEVNULL)
+    install()
+    has_venv = build.startswith("pip ")
+    subprocess.run("python3 -m venv venv && venv/bin/" * has_venv + build, shell=True, cwd=directory, check=True, stdout=subprocess.DEVNULL)
     for file in sorted(directory.glob("*.scenario.toml")):
         # A group with a hand-written effect has serial runs only if it has a contract too.
         groups = re.findall(r"^\[groups\.([\w-]+)\]", file.read_text(), re.M)
-        contracts = [f"--set=contract.{group}.slow=false" for group in groups]
-        run([retrial, "run", file.name, "--jobs=1", "--seeds=1..=1", *contracts], directory, directory / "venv")
+        contracts = [f"--set=contract.{group}.waive.'files of state stores'='a cache'" for group in groups]
+        run([retrial, "run", file.name, "--jobs=1", "--seeds=1..=1", *contracts], directory, (directory if has_venv else WORK) / "venv")
 
 
 def sources():

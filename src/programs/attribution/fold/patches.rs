@@ -89,7 +89,8 @@ impl Unmatched<'_> {
             })
     }
 
-    /// True for a header, a description of a batch, and a counter of attempts: one that is always 0, 1 or absent without faults.
+    /// True for a header, a description of a batch, a counter of attempts (always 0, 1 or absent without faults), and a flag
+    /// that may report a redelivery.
     fn may_vary(&self, destination: &Destination, name: &String, expected: &Fields) -> bool {
         let (item, usual) = (self.item, expected.get(name));
         let is_counter = usual.is_none_or(|usual| usual == "0" || usual == "1")
@@ -98,9 +99,11 @@ impl Unmatched<'_> {
                 .iter()
                 .all(|cause| cause.content.get(name).is_none_or(|own| Some(own) == usual))
             && number(&item.fields, name)
-                .is_some_and(|count| count.fract() == 0.0 && (1.0..MAX_ATTEMPTS).contains(&count))
-            && self.values().iter().all(|field| last_name(&field.name) != last_name(name));
-        is_counter
+                .is_some_and(|count| count.fract() == 0.0 && (1.0..MAX_ATTEMPTS).contains(&count));
+        let is_flag = self.judge.ledger.inputs[self.work].receipts.len() > 1
+            && item.fields.get(name).is_some_and(|value| value.parse::<bool>().is_ok());
+        let is_copied = self.values().iter().any(|field| last_name(&field.name) == last_name(name));
+        ((is_counter || is_flag) && !is_copied)
             || ["attempt", "retr"].iter().any(|mark| last_name(name).contains(mark))
             || name.starts_with(Field::HEADERS)
             || item.incidental.contains(name)

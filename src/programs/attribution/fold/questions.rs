@@ -15,7 +15,7 @@ use crate::{
         ids::InputIndex,
         ledger::{Assumption, Origin, Write},
         spec::Destination,
-        unexpected::is_waived,
+        unexpected::Doubt,
     },
     recording::FinalLogs,
 };
@@ -51,8 +51,8 @@ impl<'q> Questions<'q> {
         Questions { judge, of, logs, certain, assumed }
     }
 
-    /// `doubtful` are the writes that count for nothing, and that no verdict covers.
-    pub fn all(&self, doubtful: &[&Write]) -> Vec<Asked> {
+    /// `doubtful` are the writes that no verdict covers.
+    pub fn all(&self, doubtful: &[(&Write, Doubt)]) -> Vec<Asked> {
         let works = 0..self.judge.ledger.inputs.len();
         let of_inputs =
             works.flat_map(|work| self.of_waivers(work).into_iter().chain(self.of_rejection(work)));
@@ -72,10 +72,19 @@ impl<'q> Questions<'q> {
             .collect()
     }
 
-    fn of_unexpected(&self, writes: &[&Write]) -> impl Iterator<Item = Asked> {
-        writes.iter().map(|write| {
-            let name = Untested::Unexpected(&write.output.destination).to_string();
-            self.unexpected(write, Question::waiver(&name, "they do no harm"))
+    fn of_unexpected(&self, writes: &[(&Write, Doubt)]) -> impl Iterator<Item = Asked> {
+        writes.iter().map(|&(write, doubt)| {
+            let (event, mut question) =
+                self.unexpected(write, waiver_line(doubt, &write.output.destination));
+            question.what += match doubt {
+                Doubt::Further => "",
+                Doubt::OfBadRecord => ", for a record that is malformed or lacks its key or value",
+                Doubt::AfterAlternative => ", after its record was put aside",
+                Doubt::Reversed => {
+                    ", after an output of its record and key that usually follows it"
+                }
+            };
+            (event, question)
         })
     }
 
@@ -137,7 +146,7 @@ impl<'q> Questions<'q> {
                 is_whole && owed.iter().any(|effect| self.count(*work, *effect) == 0);
             let is_excused = self.count(*work, spec.alternative()) > 0;
             if is_excused || (lacking.is_empty() && !is_incomplete) {
-                let is_open = !is_waived(self.judge, &write.output.destination);
+                let is_open = !Doubt::Further.is_waived(self.judge, &write.output.destination);
                 return is_open.then(|| self.unexpected(write, answer.clone()));
             }
             let at = if lacking.is_empty() {
@@ -273,9 +282,14 @@ impl<'q> Questions<'q> {
                 }
             }
             all.extend(reached.into_iter().filter_map(|(work, partitions)| {
-                let (input, count) = (&ledger.inputs[work], partitions.len());
-                let usual = destination.broadcasts.get(&self.judge.class(work));
-                let usual = usual.filter(|usual| count < **usual && self.is_complete(work))?;
+                let input = &ledger.inputs[work];
+                let usual = destination.broadcasts.get(&self.judge.class(work))?;
+                // If they differ between records, a partitioner may have chosen them.
+                let are_fixed = destination.broadcasts.values().all(|others| others == usual);
+                let count =
+                    partitions.iter().filter(|own| !are_fixed || usual.contains(own)).count();
+                let usual =
+                    Some(usual.len()).filter(|usual| count < *usual && self.is_complete(work))?;
                 let what = format!("{input} reached {count} of its {usual} partitions of {name}");
                 let question = self.unless_waived(
                     destination,
@@ -319,6 +333,17 @@ impl<'q> Questions<'q> {
         });
         unjudged.chain(gaps).chain(aborts).map(|question| (None, question)).collect()
     }
+}
+
+/// Returns the line of a contract that waives a doubt at an output.
+pub(crate) fn waiver_line(doubt: Doubt, output: &str) -> String {
+    let reason = match doubt {
+        Doubt::Further => "they do no harm",
+        Doubt::OfBadRecord => "that is how it handles them",
+        Doubt::AfterAlternative => "they do not depend on the work that failed",
+        Doubt::Reversed => "any will do",
+    };
+    Question::waiver(&doubt.waiver(output), reason)
 }
 
 /// Returns the question about a destination whose waiver is proposed for this reason.

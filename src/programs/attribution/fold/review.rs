@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Change, Deviation, ProgramEvent, Question, Uncertainty};
+use retrial_history::{Change, Deviation, Medium, Output, ProgramEvent, Question, Uncertainty};
 
 use super::subject::{Role, Subject};
 use crate::{
-    fold::questions::{Questions, waiver_question},
+    fold::questions::{Questions, waiver_line, waiver_question},
     judge::{
         declared::{Declared, is_removal},
         ledger::Origin,
         spec::Destination,
-        totals::{Finding, Sent, Totals},
-        unexpected::Remains,
+        totals::{Excuse, Finding, Sent, Totals},
+        unexpected::{Doubt, Remains},
         variables::dangling,
     },
     propose,
@@ -61,12 +61,17 @@ impl Subject {
         let judge = &self.judge();
         let remains = Remains { judge, of: &self.name, logs };
         let mut doubtful = remains.doubtful(|topic| self.reads.contains(topic));
-        // Every program logs its errors, and looks things up again after one.
-        doubtful.retain(|write| propose::looks_like_work(&write.output));
+        // Every program logs its errors, and looks things up again after one. But only a destination of the serial run is in
+        // the contract, where its owner has read what it is taken for.
+        doubtful.retain(|(write, _)| {
+            let Output { destination, medium, .. } = &*write.output;
+            let is_new = self.spec.setup.select(Some(destination)).next().is_none();
+            propose::looks_like_work(&write.output) || (is_new && *medium != Medium::Draft)
+        });
         let mut questions = Questions::new(judge, &self.name, logs).all(&doubtful);
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
         let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
-        for (destination, Finding { deviation, what, write, mask }) in
+        for (destination, Finding { deviation, what, write, unless }) in
             findings.into_iter().flatten()
         {
             let output = destination.name.clone();
@@ -77,22 +82,26 @@ impl Subject {
                 what,
                 "differs from the serial run"
             );
-            match (deviation, &destination.asked) {
-                (None, None) => doubts.push(format!("{output}: {what}")),
+            match (deviation, &destination.asked, unless) {
+                (None, None, _) => doubts.push(format!("{output}: {what}")),
                 // The other trials of a check compare it.
-                (None, Some(_)) => {}
-                (Some(how), Some(reason)) => {
+                (None, Some(_), _) => {}
+                (Some(how), Some(reason), _) => {
                     let what = format!("{what} at {output}");
                     questions
                         .push((None, waiver_question(&self.name, destination, reason, how, &what)));
                 }
-                (Some(how), None) if mask.is_empty() => {
+                (Some(how), None, None) => {
                     events.push((write, ProgramEvent::Deviated { output, how, what: what.into() }));
                 }
-                (about, None) => {
+                (about, None, Some(excuse)) => {
                     let of = self.name.clone();
-                    let answer =
-                        propose::mask_line(&destination.name, &destination.layout.mask, &mask);
+                    let answer = match excuse {
+                        Excuse::Mask(fields) => {
+                            propose::mask_line(&output, &destination.layout.mask, &fields)
+                        }
+                        Excuse::BadRecord => waiver_line(Doubt::OfBadRecord, &output),
+                    };
                     let what = format!("{what} at {output}");
                     questions
                         .push((write, Question { of, about, outputs: vec![output], what, answer }));

@@ -144,7 +144,7 @@ impl Attribution {
         let findings =
             self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
         findings
-            .filter(|(_, finding)| finding.mask.is_empty())
+            .filter(|(_, finding)| finding.unless.is_none())
             .filter_map(|(_, finding)| finding.deviation)
             .collect()
     }

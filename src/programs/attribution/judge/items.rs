@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{Content, Field};
+use retrial_history::{Content, Field, Medium};
 use retrial_plan::matches_pattern;
 
 use crate::judge::{
@@ -54,6 +54,8 @@ pub(crate) struct Layout {
     /// The incidental fields that have one value throughout the serial run, each with whether every output has it. A contract
     /// does not list them, because they change with the version of a library. An item has one only if it differs.
     pub constants: BTreeMap<String, (String, bool)>,
+    /// True if no entry of the serial run has a time to live.
+    pub is_permanent: bool,
     /// For the paths of the serial run, the kinds of [literal] that they have, and whether as literals or as strings.
     types: BTreeMap<String, BTreeSet<(char, bool)>>,
 }
@@ -87,20 +89,14 @@ impl Layout {
         is_whole: bool,
         writes: impl Iterator<Item = &'w Write>,
     ) -> Self {
-        let mut layout = Layout { mask, is_whole, ..Layout::default() };
+        let mut layout = Layout { mask, is_whole, is_permanent: true, ..Layout::default() };
         let (mut values, mut count) = (BTreeMap::<_, Vec<_>>::new(), 0);
         for write in writes.filter(|write| write.has_items()) {
             count += 1;
-            for field in &write.output.content.fields {
-                if field.is_incidental {
-                    values.entry(&field.name).or_default().push(&field.value);
-                } else if let Some(kind) = literal(&field.value) {
-                    layout
-                        .types
-                        .entry(without_indices(&field.name))
-                        .or_default()
-                        .insert((kind, field.is_literal));
-                }
+            layout.is_permanent &= write.output.medium != Medium::Expiring;
+            layout.add_types(&write.output.content);
+            for field in write.output.content.fields.iter().filter(|field| field.is_incidental) {
+                values.entry(&field.name).or_default().push(&field.value);
             }
         }
         for (name, all) in values {
@@ -112,6 +108,16 @@ impl Layout {
             }
         }
         layout
+    }
+
+    /// Notes the JSON types that the fields of some content have.
+    pub fn add_types(&mut self, content: &Content) {
+        for field in content.fields.iter().filter(|field| !field.is_incidental) {
+            if let Some(kind) = literal(&field.value) {
+                let known = self.types.entry(without_indices(&field.name)).or_default();
+                known.insert((kind, field.is_literal));
+            }
+        }
     }
 
     /// Returns the items of an output's content. `find` returns the inputs whose ids are in a field.

@@ -18,13 +18,16 @@ use rustc_hash::FxHashMap as HashMap;
 use crate::{
     judge::{
         ids::{Ids, InputIndex, Slots, slots},
-        items::{Item, Layout, payload, without_indices},
+        items::{Item, Layout, is_masked, payload, without_indices},
     },
     recording::{FinalLogs, Observation},
 };
 
 /// The field that marks the removal of an entry which is older than the trial.
 pub(crate) const DELETED: &str = "(deleted)";
+
+/// The field that marks an entry with a time to live, where those of the serial run have none.
+const EXPIRES: &str = "(expires)";
 
 /// Identifies an input together with its resent and redelivered copies.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -198,6 +201,15 @@ impl Write {
             && self.output.medium != Medium::Expiring
     }
 
+    /// True if it has the text of each of these fields, and they are not all empty.
+    pub fn quotes<'f>(&self, fields: impl Iterator<Item = &'f Field>) -> bool {
+        let written = &self.output.content.fields;
+        let mut texts =
+            fields.map(|field| &*field.value).filter(|text| !text.is_empty()).peekable();
+        texts.peek().is_some()
+            && texts.all(|text| written.iter().any(|own| own.value.contains(text)))
+    }
+
     pub fn has_items(&self) -> bool {
         matches!(self.output.change, Change::Append | Change::Set(_)) || self.is_bare_removal()
     }
@@ -208,8 +220,12 @@ impl Write {
             .has_items()
             .then(|| layout.items(&self.output.content, &|field| ids.find_in(field)));
         let mut items = items.unwrap_or_default();
-        for item in items.iter_mut().filter(|_| self.is_bare_removal()) {
-            item.fields.insert(DELETED.to_owned(), true.to_string());
+        let expires = layout.is_permanent
+            && self.output.medium == Medium::Expiring
+            && !is_masked(&layout.mask, EXPIRES);
+        let mark = if self.is_bare_removal() { Some(DELETED) } else { expires.then_some(EXPIRES) };
+        for item in &mut items {
+            item.fields.extend(mark.map(|mark| (mark.to_owned(), true.to_string())));
         }
         items
     }

@@ -26,16 +26,18 @@
 //! | `ledger` | the inputs and the writes of one group, caller or input |
 //! | `serial`, `retries` | the same of a serial run, without the aborted sends that it retries |
 //! | `spec` | the expected outputs of each record under a contract |
-//! | `variables` | checks that a generated id has one value |
+//! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
-//! | `unexpected` | accounts for the outputs that count for no record |
+//! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
 
 pub mod alternatives;
+pub mod bad_records;
 pub mod declared;
 pub mod ids;
 pub mod intermediate;
 pub mod items;
 pub mod ledger;
+pub mod order;
 pub mod repeats;
 pub mod retries;
 pub mod serial;
@@ -204,10 +206,11 @@ impl Judge<'_> {
         let ids = &self.ledger.ids;
         match self.spec.destinations.get(&write.output.destination) {
             Some(destination) => write.items(ids, &destination.layout),
-            None if self.ledger.named_in(&write.output.content).len() < 2 => {
-                write.items(ids, &Layout::whole())
+            None => {
+                let mut layout = self.spec.undescribed.clone();
+                layout.is_whole = self.ledger.named_in(&write.output.content).len() < 2;
+                write.items(ids, &layout)
             }
-            None => write.items(ids, &Layout::default()),
         }
     }
 

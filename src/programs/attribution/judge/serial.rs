@@ -373,8 +373,8 @@ impl SerialRun {
         works.map(|work| words(work).collect()).collect()
     }
 
-    /// Returns the inputs that send equal records to several partitions of a destination, each with the number of those.
-    pub(crate) fn broadcasts(&self, name: &str, plan: &Plan) -> BTreeMap<Class, usize> {
+    /// Returns the inputs that send equal records to several partitions of a destination, each with those.
+    pub(crate) fn broadcasts(&self, name: &str, plan: &Plan) -> BTreeMap<Class, BTreeSet<i32>> {
         let mut equals: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for write in self.ledger.writes_to(name) {
             let Some((work, partition)) = write.during.zip(write.partition) else { continue };
@@ -385,7 +385,7 @@ impl SerialRun {
         let several = equals.into_iter().filter(|(_, partitions)| partitions.len() > 1);
         let all = several.flat_map(|((work, _), partitions)| {
             let class = &self.classes[work];
-            [class.clone(), class.extra(plan)].map(|class| (class, partitions.len()))
+            [class.clone(), class.extra(plan)].map(|class| (class, partitions.clone()))
         });
         all.collect()
     }

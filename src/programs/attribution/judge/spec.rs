@@ -20,8 +20,8 @@ use retrial_plan::{
 
 use crate::judge::{
     declared::Declared,
-    ids::{InputIndex, is_time},
-    items::{Fields, Item, Layout, MASKED, is_masked},
+    ids::{InputIndex, has_digit, is_time},
+    items::{Fields, Item, Layout, MASKED, is_masked, without_indices},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
     template::{self, Known, contrast, differences, quoted},
@@ -39,6 +39,8 @@ pub struct Spec {
     pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
     /// The destinations from which the serial run removes all that it writes, such as an inbox or a table of locks.
     pub(crate) emptied: BTreeMap<Arc<str>, Destination>,
+    /// The layout of any other destination. Its fields have the types that they have in the inputs and outputs of the serial run.
+    pub(crate) undescribed: Layout,
     pub(crate) reads: BTreeSet<Arc<str>>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
@@ -73,6 +75,8 @@ pub(crate) struct Destination {
     pub is_merged: bool,
     /// True if it gets writes that no input causes.
     pub has_background: bool,
+    /// The forms of those in the serial run.
+    background: BTreeSet<Fields>,
     /// The entries that exist before the first input, and that no input changes.
     pub initial: BTreeSet<Fields>,
     /// See [`SerialRun::writes_last`].
@@ -86,7 +90,7 @@ pub(crate) struct Destination {
     /// See [`SerialRun::unproven_retry`].
     pub unproven_retry: Option<Arc<Output>>,
     /// See [`SerialRun::broadcasts`].
-    pub broadcasts: BTreeMap<Class, usize>,
+    pub broadcasts: BTreeMap<Class, BTreeSet<i32>>,
     /// See [`Destination::is_mostly_unchanged`].
     is_unchanged: bool,
 }
@@ -158,6 +162,10 @@ impl Spec {
         let (reads, declared) = (run.reads.clone(), Declared::all(plan, name));
         let mut spec = Spec { reads, declared, has_serial_run: true, ..Spec::default() };
         let mut setup = ContractSetup { contract, ..ContractSetup::default() };
+        let written = run.ledger.writes.iter().map(|write| &write.output.content);
+        for content in run.ledger.inputs.iter().map(|input| &input.content).chain(written) {
+            spec.undescribed.add_types(content);
+        }
         let mut differences = gone(&setup.contract, run);
         for output in run.destinations() {
             let standing = match Destination::new(output, &setup.contract, run) {
@@ -519,6 +527,13 @@ fn describe_first(cause: &CausedOutput, matches: &[SerialOutput]) -> Option<Stri
     ))
 }
 
+/// Returns the fields of an item that its program has chosen, with a mask for each word that has a digit.
+fn form(item: &Item) -> Fields {
+    let own = item.fields.iter().filter(|(name, _)| !item.incidental.contains(*name));
+    let mask = |_, word: &str| if has_digit(word) { MASKED } else { word }.to_owned();
+    own.map(|(name, value)| (without_indices(name), template::map_words(value, mask))).collect()
+}
+
 fn describe_unchanged(name: &str) -> String {
     format!(
         "nearly all records leave the entries of {name} as they were, so a lost write would not show. Pass samples that \
@@ -783,6 +798,13 @@ impl Destination {
         }
         let ledger = &run.ledger;
         self.has_background |= ledger.writes_to(&self.name).any(|write| write.during.is_none());
+        if self.has_background {
+            let items = ledger
+                .writes_to(&self.name)
+                .flat_map(|write| write.items(&ledger.ids, &self.layout));
+            self.background =
+                items.filter(|item| item.named.is_empty()).map(|item| form(&item)).collect();
+        }
         if self.entries.is_none() {
             return;
         }
@@ -818,6 +840,11 @@ impl Destination {
         matching.min_by_key(|compared| {
             compared.values().map(|value| value.matches(MASKED).count()).sum::<usize>()
         })
+    }
+
+    /// True if an item belongs to no input, and differs from all such items of the serial run in more than its numbers.
+    pub fn is_new_background(&self, item: &Item) -> bool {
+        item.named.is_empty() && !item.is_expected && !self.background.contains(&form(item))
     }
 
     /// Returns the effects that such an input owes here.

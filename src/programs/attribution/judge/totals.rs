@@ -19,8 +19,8 @@ use crate::{
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
         spec::{Destination, Entry},
-        template::{contrast, differences, increment, number, quoted, words},
-        unexpected::{Leftover, Remains, is_waived, surplus},
+        template::{Known, contrast, differences, increment, number, quoted, read_value, words},
+        unexpected::{Doubt, Leftover, Remains, surplus},
     },
     recording::FinalLogs,
 };
@@ -35,19 +35,37 @@ pub(crate) struct Finding {
     pub what: String,
     /// The write that shows it, if one does.
     pub write: Option<EventId>,
-    /// If there are any, it is a question: whether these fields may differ.
-    pub mask: Vec<String>,
+    /// If there is one, it is only a question.
+    pub unless: Option<Excuse>,
+}
+
+/// What the owner of a program may have intended.
+pub(crate) enum Excuse {
+    /// These fields may differ.
+    Mask(Vec<String>),
+    /// A bad record may cause what any other does.
+    BadRecord,
 }
 
 impl Finding {
     fn new(deviation: Option<Deviation>, what: impl Into<String>, write: Option<EventId>) -> Self {
-        Finding { deviation, what: what.into(), write, mask: Vec::new() }
+        Finding { deviation, what: what.into(), write, unless: None }
+    }
+
+    fn unless_masked(self, fields: Vec<String>) -> Self {
+        Finding { unless: (!fields.is_empty()).then_some(Excuse::Mask(fields)), ..self }
+    }
+
+    /// Nothing shows whether an excess is the work of a bad record, or that of another one again.
+    fn of_bad_record(what: impl Into<String>, write: Option<EventId>) -> Self {
+        let unless = Some(Excuse::BadRecord);
+        Finding { unless, ..Finding::new(Some(Deviation::Excess), what, write) }
     }
 
     /// A wrong value is a loss. Whether it also has some work twice cannot be known, so that is a question.
     fn wrong(write: &Write, mask: Vec<String>) -> Self {
         let what = format!("`{}` is wrong, and may repeat work", write.output.content);
-        Finding { mask, ..Finding::new(Some(Deviation::Excess), what, Some(write.event)) }
+        Finding::new(Some(Deviation::Excess), what, Some(write.event)).unless_masked(mask)
     }
 }
 
@@ -78,10 +96,16 @@ impl Totals<'_> {
             let what = "its total is known only for the producers' `records`. Let the `send` steps send exactly those";
             return vec![Finding::new(None, what, None)];
         }
-        match &destination.entries {
+        let mut findings = match &destination.entries {
             Some(entries) => self.compare_entries(entries),
             None => self.leftovers().into_iter().chain(self.count()).collect(),
+        };
+        if destination.asked.is_some()
+            || Doubt::OfBadRecord.is_waived(self.judge, &destination.name)
+        {
+            findings.retain(|finding| !matches!(finding.unless, Some(Excuse::BadRecord)));
         }
+        findings
     }
 
     /// Returns the inputs that the serial run does not have.
@@ -131,7 +155,7 @@ impl Totals<'_> {
         let content = &write.output.content;
         let what = match (how, &write.output.change) {
             (Deviation::Excess, _) => format!("`{content}` is there beside all that is owed"),
-            _ if is_waived(self.judge, &self.destination.name) => return None,
+            _ if Doubt::Further.is_waived(self.judge, &self.destination.name) => return None,
             (_, Change::Delete(_)) => format!("the removal of `{content}` is unexpected"),
             _ => format!("`{content}` is unexpected"),
         };
@@ -148,14 +172,15 @@ impl Totals<'_> {
             let surplus = |how| self.surplus(write, how);
             match leftover {
                 Leftover::Covered | Leftover::Unspecified => {}
-                Leftover::Wrong(_) if is_waived(self.judge, &self.destination.name) => {}
+                Leftover::Wrong(_)
+                    if Doubt::Further.is_waived(self.judge, &self.destination.name) => {}
                 Leftover::Wrong(fields) => findings.push(Finding::wrong(write, fields)),
                 Leftover::Repetition => findings.extend(surplus(Deviation::Excess)),
                 Leftover::Unexpected => findings.extend(surplus(Deviation::Unexpected)),
                 Leftover::Restated(mask) => {
                     findings.extend(surplus(Deviation::Excess));
                     findings
-                        .extend(surplus(Deviation::Unexpected).map(|own| Finding { mask, ..own }));
+                        .extend(surplus(Deviation::Unexpected).map(|own| own.unless_masked(mask)));
                 }
             }
         }
@@ -163,11 +188,20 @@ impl Totals<'_> {
     }
 
     /// True if the contract cannot say what a write must contain, so that only the number of such writes can be wrong.
-    fn has_free_content(&self, write: &Write) -> bool {
-        let (Destination { asked, .. }, content) = (self.destination, &write.output.content);
+    fn has_free_content(&self, write: &Write, item: &Item) -> bool {
+        let (Destination { asked, templates, .. }, content) =
+            (self.destination, &write.output.content);
+        let is_usual = |(name, value): (&String, &String)| {
+            let mut patterns = templates.iter().filter_map(|cause| cause.content.get(name));
+            value == "[]"
+                || patterns
+                    .any(|pattern| read_value(pattern, name, value, Known::default()).is_some())
+        };
         asked.is_some()
             || write.follows_bad_record
-            || (is_empty_batch(content) && !content.fields.is_empty())
+            || (is_empty_batch(content)
+                && !content.fields.is_empty()
+                && item.fields.iter().all(is_usual))
     }
 
     fn count(&self) -> Vec<Finding> {
@@ -180,9 +214,14 @@ impl Totals<'_> {
         for write in remains.writes().filter(|write| write.output.destination == destination.name) {
             for item in write.unmatched.iter().filter(|item| item.named.is_empty()) {
                 let is_known = destination.unnamed.contains_key(&item.fields);
-                if !is_known && (destination.has_background || item.fields.contains_key(DELETED)) {
+                let is_left_out = || {
+                    destination.has_background
+                        || item.fields.contains_key(DELETED)
+                        || remains.quotes_bad_record(write, true)
+                };
+                if !is_known && is_left_out() {
                     continue;
-                } else if is_known || self.has_free_content(write) || is_total(item) {
+                } else if is_known || self.has_free_content(write, item) || is_total(item) {
                     let copies = vec![write.event; write.copies(self.logs)];
                     found.entry(&item.fields).or_default().extend(copies);
                 } else {
@@ -206,21 +245,22 @@ impl Totals<'_> {
                     causes.iter().copied().flatten().filter(|class| excused.contains(class)).count()
                 }
             };
-            let deviation = match writes.len().checked_sub(causes.len()) {
-                None if writes.len() + optional < causes.len() => Deviation::Shortfall,
-                Some(excess) if excess > unspecified => Deviation::Excess,
-                excess => {
-                    unspecified -= excess.unwrap_or(0);
-                    continue;
+            let (actual, expected, last) = (writes.len(), causes.len(), writes.last().copied());
+            let what =
+                || format!("the number of `{}` is {actual} instead of {expected}", quoted(fields));
+            findings.push(match actual.checked_sub(expected) {
+                None if actual + optional < expected => {
+                    Finding::new(Some(Deviation::Shortfall), what(), last)
                 }
-            };
-            let what = format!(
-                "the number of `{}` is {} instead of {}",
-                quoted(fields),
-                writes.len(),
-                causes.len()
-            );
-            findings.push(Finding::new(Some(deviation), what, writes.last().copied()));
+                None | Some(0) => continue,
+                Some(excess) if excess > unspecified => {
+                    Finding::new(Some(Deviation::Excess), what(), last)
+                }
+                Some(excess) => {
+                    unspecified -= excess;
+                    Finding::of_bad_record(what(), last)
+                }
+            });
         }
         findings
     }
@@ -266,8 +306,7 @@ impl Totals<'_> {
                     .is_none_or(|fields| key().any(|(name, own)| fields.get(name) != Some(own)))
             });
         }
-        let (excused, mut unspecified, mut findings) =
-            (self.excused(), self.unspecified(), Vec::new());
+        let (excused, mut findings) = (self.excused(), Vec::new());
         for (entry, found) in pair(unmatched, &mut actual) {
             // A repeated or an excused record shifts the elements of a list, so an explanation takes that as one value.
             let entry = &Vec::from_iter(
@@ -281,7 +320,7 @@ impl Totals<'_> {
                 .collect();
             let (what, added) = match (last(&found), goal(entry)) {
                 (None, None) => continue,
-                (value, goal) if value != goal && self.is_explained(entry, value, &excused) => {
+                (value, goal) if value != goal && self.is_explained(entry, value, &excused, 0) => {
                     continue;
                 }
                 (Some(value), Some(goal)) => {
@@ -296,7 +335,13 @@ impl Totals<'_> {
                 (None, Some(goal)) => (format!("`{}` is missing", quoted(goal)), Vec::new()),
             };
             let write = found.last().map(|(write, _)| write.event);
-            let finding = |how, mask| Finding { mask, ..Finding::new(Some(how), &*what, write) };
+            if self.unspecified() > 0
+                && self.is_explained(entry, last(&found), &excused, self.unspecified())
+            {
+                findings.push(Finding::of_bad_record(what, write));
+                continue;
+            }
+            let finding = |how, mask| Finding::new(Some(how), &*what, write).unless_masked(mask);
             let Some(beyond) = self.beyond(entry, &found) else {
                 let deviations = self.deviations(entry, &found).into_iter();
                 findings.extend(deviations.map(|how| finding(how, Vec::clone(&added))));
@@ -315,22 +360,7 @@ impl Totals<'_> {
                 findings.push(finding(Deviation::Unexpected, beyond));
             }
         }
-        for (write, item) in actual
-            .iter()
-            .filter_map(|found| Some((found.last()?.0, found.last()?.0.unmatched.first()?)))
-        {
-            if !item.is_expected && destination.has_background {
-                continue;
-            }
-            let is_known = self.has_free_content(write)
-                || !write.matches.is_empty()
-                || entries.iter().flatten().any(|(_, value)| value.as_ref() == Some(&item.fields));
-            if is_known && unspecified > 0 {
-                unspecified -= 1;
-            } else {
-                findings.extend(self.surplus(write, surplus(is_known)));
-            }
-        }
+        findings.extend(self.further_entries(entries, &actual));
         if destination.is_local && stores.len() > 1 && !findings.is_empty() {
             let what = "each member has a part of it on its own disk, so it cannot be compared. Set `members = 1`";
             return vec![Finding::new(None, what, None)];
@@ -338,12 +368,38 @@ impl Totals<'_> {
         findings
     }
 
-    /// True if an entry has the value that it would have without some of the excused records, or with the unspecified ones.
+    /// Reports the entries of a trial that stand for none of the serial run.
+    fn further_entries(&self, entries: &[Entry], actual: &[Versions<'_>]) -> Vec<Finding> {
+        let (mut unspecified, mut findings) = (self.unspecified(), Vec::new());
+        for (write, _) in actual.iter().filter_map(|found| found.last()) {
+            let Some(item) = write.unmatched.first() else { continue };
+            if (!item.is_expected && self.destination.has_background)
+                || (self.remains().quotes_bad_record(write, true)
+                    && item.named.iter().all(|work| self.judge.ledger.is_waived(*work)))
+            {
+                continue;
+            }
+            let is_known = self.has_free_content(write, item)
+                || !write.matches.is_empty()
+                || entries.iter().flatten().any(|(_, value)| value.as_ref() == Some(&item.fields));
+            let finding = self.surplus(write, surplus(is_known));
+            if is_known && unspecified > 0 {
+                unspecified -= 1;
+                findings.extend(finding.map(|own| Finding::of_bad_record(own.what, own.write)));
+            } else {
+                findings.extend(finding);
+            }
+        }
+        findings
+    }
+
+    /// True if an entry has the value that it would have without some of the excused records, or with up to `further` more.
     fn is_explained(
         &self,
         entry: &[Version],
         actual: Option<&Fields>,
         excused: &BTreeSet<&Class>,
+        further: usize,
     ) -> bool {
         let is_excused = |(by, _): &Version| by.as_ref().is_some_and(|by| excused.contains(by));
         // Any of the excused writes after the last owed one may have been the last.
@@ -352,8 +408,7 @@ impl Totals<'_> {
             .iter()
             .map(|(_, value)| value.as_ref())
             .chain(owed.is_none().then_some(None));
-        let Some((actual, goal)) =
-            actual.zip(goal(entry)).filter(|_| entry.len() + self.unspecified() > 1)
+        let Some((actual, goal)) = actual.zip(goal(entry)).filter(|_| entry.len() + further > 1)
         else {
             return latest.any(|value| value == actual);
         };
@@ -391,8 +446,7 @@ impl Totals<'_> {
                     .is_some_and(|lacking| lacking.into_iter().all(is_added));
             };
             let step = |at: usize| share(entry, at, name);
-            let steps =
-                shares().map(|at| -step(at)).chain(vec![step(entry.len() - 1); self.unspecified()]);
+            let steps = shares().map(|at| -step(at)).chain(vec![step(entry.len() - 1); further]);
             !self.is_copied(entry, name) && sums(steps).contains(&increment(goal, value))
         };
         differences(actual, goal).iter().all(is_right)
@@ -411,7 +465,8 @@ impl Totals<'_> {
     fn is_beyond(&self, entry: &[Version], found: &Versions<'_>, name: &str) -> Option<bool> {
         let (actual, expected) = (last(found)?, goal(entry)?);
         let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
-            let (has, needs) = (words(actual.get(name)?), words(expected.get(name)?));
+            actual.get(name).and(expected.get(name))?;
+            let [has, needs] = [actual, expected].map(|fields| elements(Some(fields), name));
             return Some(remainder(&has, &needs).is_some());
         };
         // A merged entry may have only one value, so all entries show the direction, and the number of writes nothing.
@@ -440,7 +495,8 @@ impl Totals<'_> {
         names.map(|name| self.is_beyond(entry, found, name)?.then(|| name.clone())).collect()
     }
 
-    /// Explains one of those; `None` if no repeated work leads there. Each redelivery and each write may have added a share again.
+    /// Explains one of those; `None` if no repeated work leads there. A share is repeated only with a redelivery or a further
+    /// write. A handler may also have added it twice before one write, but nothing shows that.
     fn growth(
         &self,
         entry: &[Version],
@@ -456,7 +512,8 @@ impl Totals<'_> {
         // A bad record may have added anything, and so may a bug.
         let otherwise = found.last()?.0.follows_bad_record.then_some(Growth::Unexplained);
         let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
-            let (has, needs) = (words(actual.get(name)?), words(expected.get(name)?));
+            actual.get(name).and(expected.get(name))?;
+            let [has, needs] = [actual, expected].map(|fields| elements(Some(fields), name));
             return has
                 .iter()
                 .all(|word| needs.contains(word))
@@ -465,11 +522,18 @@ impl Totals<'_> {
         };
         let works =
             BTreeSet::from_iter(entry.iter().filter_map(|(by, _)| judge.work(by.as_ref()?)));
-        let redeliveries = ledger.inputs.iter().map(|input| input.receipts.len().saturating_sub(1));
-        let (times, excess) = (found.len() + redeliveries.sum::<usize>(), increment(goal, value));
+        // A merged update does not show its records.
+        let is_of_any = destination.is_merged || destination.needs_whole_input();
+        let own = (0..ledger.inputs.len()).filter(|work| is_of_any || works.contains(work));
+        let redeliveries = own.map(|work| ledger.inputs[work].receipts.len().saturating_sub(1));
+        let (redeliveries, excess) = (redeliveries.sum::<usize>(), increment(goal, value));
+        let aborted =
+            ledger.writes_to(&destination.name).filter(|write| write.copies(self.logs) == 0);
+        let times = redeliveries + found.len().saturating_sub(entry.len()) + aborted.count();
         let shares = BTreeSet::from_iter((0..entry.len()).map(|at| share(entry, at, name)));
         let largest = shares.iter().map(|share| share.unsigned_abs()).max()?;
-        if excess.unsigned_abs() > largest.saturating_mul(times as u64)
+        if excess.unsigned_abs()
+            > largest.saturating_mul((found.len() + redeliveries).max(times) as u64)
             || (works.len() > 1 && self.is_copied(entry, name))
         {
             return otherwise;
@@ -555,12 +619,22 @@ impl Totals<'_> {
 /// A value of an entry in the serial run, with its input.
 type Version = (Option<Class>, Option<Fields>);
 
+/// Returns the fields with each list as one value: `[a, b]`.
 fn joined(fields: &Fields) -> Fields {
-    columns(fields).into_iter().map(|(path, values)| (path, values.join(", "))).collect()
+    let leaves = columns(fields).into_iter().map(|(path, values)| match fields.get(&path) {
+        Some(value) => (path, value.clone()),
+        None => (path, format!("[{}]", values.join(", "))),
+    });
+    leaves.collect()
 }
 
+/// Returns the elements of a list, or else the words of a text to which a program appends.
 fn elements<'f>(fields: Option<&'f Fields>, name: &str) -> Vec<&'f str> {
-    fields.and_then(|fields| fields.get(name)).map_or(Vec::new(), |value| words(value))
+    let Some(value) = fields.and_then(|fields| fields.get(name)) else { return Vec::new() };
+    match value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(list) => list.split_terminator(',').map(str::trim).collect(),
+        None => words(value),
+    }
 }
 
 /// Returns what a list has beside a shorter one; `None` unless it has all elements of that, in their order.

@@ -6,15 +6,18 @@
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
-use retrial_history::{Deviation, Field, Medium, Standing};
+use retrial_history::{Deviation, Medium, Standing};
 use retrial_plan::Untested;
 
 use crate::{
     judge::{
         Judge,
-        ids::InputIndex,
+        alternatives::copy_in,
+        bad_records,
+        ids::{InputIndex, words},
         items::{Item, payload},
         ledger::{DELETED, Write},
+        order,
         repeats::repeated,
         serial::Class,
         spec::Destination,
@@ -36,6 +39,42 @@ pub(crate) enum Leftover {
     /// Its record does not owe its usual outputs.
     Unspecified,
     Unexpected,
+}
+
+/// Why a write is unexpected unless its owner has intended it.
+#[derive(Clone, Copy)]
+pub(crate) enum Doubt {
+    /// It counts for nothing.
+    Further,
+    /// See [`bad_records`].
+    OfBadRecord,
+    /// See [`order::after_alternative`].
+    AfterAlternative,
+    /// See [`order::reversed`].
+    Reversed,
+}
+
+impl Doubt {
+    /// Returns the name under which a contract waives it at an output.
+    pub fn waiver(self, output: &str) -> String {
+        let further = Untested::Unexpected(output);
+        match self {
+            Doubt::Further => further.to_string(),
+            Doubt::OfBadRecord => format!("{further} for bad records"),
+            Doubt::AfterAlternative => format!("{further} after an alternative"),
+            Doubt::Reversed => format!("order of writes to {output}"),
+        }
+    }
+
+    /// True if the contract waives it at an output, or all further writes there.
+    pub fn is_waived(self, judge: &Judge<'_>, output: &str) -> bool {
+        let contract = &judge.spec.setup.contract;
+        // `waive."*"` does not reach into an output that is required.
+        contract.waiver(output).is_some()
+            || [self, Doubt::Further]
+                .iter()
+                .any(|own| contract.waive.contains_key(&own.waiver(output)))
+    }
 }
 
 /// The writes of a group or a caller that have remained.
@@ -163,7 +202,7 @@ impl<'r> Remains<'r> {
     }
 
     /// True if another contract covers a write. A caller has the writes of all programs.
-    fn is_delegated(&self, write: &Write) -> bool {
+    pub fn is_delegated(&self, write: &Write) -> bool {
         let plan = self.judge.plan;
         plan.group_of(&write.output.by)
             .is_some_and(|(group, _)| group != self.of && plan.has_contract(group))
@@ -171,22 +210,34 @@ impl<'r> Remains<'r> {
 
     /// True if a write in the round of a bad input has the whole value of one or, with `by_key`, its key. Its time alone does not
     /// show that it is for that input.
-    fn quotes_bad_record(&self, write: &Write, by_key: bool) -> bool {
-        let (inputs, written) = (&self.judge.ledger.inputs, &write.output.content.fields);
-        let is_quoted = |field: &Field| written.iter().any(|own| own.value.contains(&*field.value));
-        let are_quoted = |fields: Vec<&Field>| {
-            fields.iter().any(|field| !field.value.is_empty()) && fields.into_iter().all(is_quoted)
-        };
+    pub fn quotes_bad_record(&self, write: &Write, by_key: bool) -> bool {
+        let inputs = &self.judge.ledger.inputs;
         let mut bad = (0..inputs.len()).filter(|work| self.is_bad(*work)).map(|work| &inputs[work]);
         write.follows_bad_record
             && bad.any(|input| {
-                (by_key && are_quoted(input.key().collect()))
-                    || are_quoted(payload(&input.content).collect())
+                (by_key && write.quotes(input.key())) || write.quotes(payload(&input.content))
             })
     }
 
     /// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.
-    pub fn doubtful(&self, reads: impl Fn(&str) -> bool) -> Vec<&'r Write> {
+    pub fn doubtful(&self, reads: impl Fn(&str) -> bool) -> Vec<(&'r Write, Doubt)> {
+        let kinds = [
+            (self.further(reads), Doubt::Further),
+            (bad_records::unaccounted(self), Doubt::OfBadRecord),
+            (order::after_alternative(self), Doubt::AfterAlternative),
+            (order::reversed(self), Doubt::Reversed),
+        ];
+        let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+        for (writes, doubt) in kinds {
+            let open = writes.into_iter().filter(|write| {
+                !doubt.is_waived(self.judge, &write.output.destination) && seen.insert(write.event)
+            });
+            all.extend(open.map(|write| (write, doubt)));
+        }
+        all
+    }
+
+    fn further(&self, reads: impl Fn(&str) -> bool) -> Vec<&'r Write> {
         let spec = self.judge.spec;
         let compared = spec.destinations.values().filter(|own| own.entries.is_none());
         let leftovers = compared.flat_map(|destination| {
@@ -207,11 +258,41 @@ impl<'r> Remains<'r> {
                 && spec.setup.select(Some(&write.output.destination)).next().is_none()
         });
         let others = self.writes().chain(removed).filter(|write| {
-            let topic = write.output.destination.strip_prefix("topic ");
-            !topic.is_some_and(&reads) && self.is_uncompared(write)
+            match write.output.destination.strip_prefix("topic ").is_some_and(&reads) {
+                true => self.is_altered_retry(write),
+                false => self.is_uncompared(write),
+            }
         });
-        let all = leftovers.chain(overwritten).chain(others);
-        all.filter(|write| !is_waived(self.judge, &write.output.destination)).collect()
+        leftovers.chain(overwritten).chain(others).collect()
+    }
+
+    /// True if a write to a topic that the group reads is about a record, and is neither a usual output nor a copy of that record.
+    /// A retry is judged by what becomes of it, but other groups may act on anything else.
+    fn is_altered_retry(&self, write: &Write) -> bool {
+        let (Judge { spec, ledger, .. }, output) = (self.judge, &write.output);
+        let is_copy = |item: &Item| {
+            item.named.iter().map(|work| &ledger.inputs[*work].content).any(|record| {
+                let is_in = |text: &String| {
+                    let own = BTreeSet::from_iter(words(text));
+                    payload(record)
+                        .flat_map(|field| words(&field.value))
+                        .all(|word| own.contains(word))
+                };
+                copy_in(item, record).is_some() || item.fields.values().any(is_in)
+            })
+        };
+        let is_usual = |item: &Item| match spec.destinations.get(&output.destination) {
+            Some(destination) => destination.compared(&item.fields).is_some(),
+            None => spec.setup.select(Some(&output.destination)).next().is_some(),
+        };
+        spec.has_serial_run
+            && write.matches.is_empty()
+            && spec.declared.iter().all(|entry| !entry.is_match(output))
+            && self
+                .judge
+                .items(write)
+                .iter()
+                .any(|item| !(item.named.is_empty() || is_copy(item) || is_usual(item)))
     }
 
     /// True if no entry of the contract and no comparison covers a write.
@@ -244,38 +325,31 @@ impl<'r> Remains<'r> {
             let is_only_counted = write.follows_bad_record
                 && !write.is_bare_removal()
                 && write.unmatched.iter().any(|item| item.named.is_empty() && is_new(item));
-            return (is_new_removal || is_only_counted)
-                && !(destination.has_background || self.quotes_bad_record(write, true));
+            let is_unaccounted = match destination.has_background {
+                true => write.unmatched.iter().any(|item| destination.is_new_background(item)),
+                false => is_new_removal || is_only_counted,
+            };
+            return is_unaccounted && !self.quotes_bad_record(write, true);
         }
         let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
         // A bad record may be put aside anywhere, and a tombstone may remove the entries of its key.
         let is_usual = standing.is_some() || write.is_bare_removal();
-        if self.quotes_bad_record(write, is_usual) {
-            return false;
-        }
+        let is_put_aside = self.quotes_bad_record(write, is_usual);
         let is_covered = |item: &Item, work: InputIndex| {
             // Where the serial run leaves nothing, neither does a removal or an entry that expires.
             let reached = spec.reached.get(&self.judge.class(work));
-            (self.is_bad(work) && (is_usual || !ledger.is_malformed(work)))
+            (self.is_bad(work) && (is_usual || is_put_aside || !ledger.is_malformed(work)))
                 || write.matches.iter().any(|matched| matched.work == work)
                 || self.judge.is_permitted(output, item, work)
                 || reached.is_some_and(|all| !write.is_lasting() && all.contains(name))
         };
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
-            [] => standing.is_none() || spec.must_remove(write),
+            [] => !is_put_aside && (standing.is_none() || spec.must_remove(write)),
             works => works.iter().any(|work| !is_covered(item, *work)),
         };
         !matches!(standing, Some(Standing::NotJudged(_)))
             && self.judge.items(write).iter().any(is_unexpected)
     }
-}
-
-/// True if the contract lets a program write anything further to a destination.
-pub(crate) fn is_waived(judge: &Judge<'_>, output: &str) -> bool {
-    let contract = &judge.spec.setup.contract;
-    // `waive."*"` does not reach into an output that is required.
-    contract.waiver(output).is_some()
-        || contract.waive.contains_key(&Untested::Unexpected(output).to_string())
 }
 
 /// Returns what an output is that no record owes, given whether it equals one that the program writes without faults.

@@ -1,7 +1,8 @@
 //! Checks that a generated id has one value throughout the outputs of a record.
 //!
 //! Each attempt may generate another. One that is interrupted leaves its value in only the first outputs, and that is a duplicate.
-//! So some value must be in all places, and each must have been written to the first. Any other refers to nothing.
+//! So some value must be in all places, and each must have been written to the first, and not aborted there. Any other refers
+//! to nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +55,8 @@ pub(crate) fn dangling<'r>(remains: &Remains<'r>) -> Vec<(&'r Write, String)> {
     let existing = BTreeSet::from_iter(remains.writes().map(|write| write.event));
     let exists = |(_, write): &&(String, &Write)| existing.contains(&write.event);
     let broken = all.into_iter().filter_map(|((work, variable), places)| {
-        let first = places.values().next()?;
+        let mut first = places.values().next()?.clone();
+        first.retain(|(_, write)| write.copies(remains.logs) > 0);
         // An output that is missing altogether is a loss.
         let places = Vec::from_iter(
             places
@@ -68,7 +70,7 @@ pub(crate) fn dangling<'r>(remains: &Remains<'r>) -> Vec<(&'r Write, String)> {
         let unknown = places
             .iter()
             .flatten()
-            .find(|(value, _)| first.iter().all(|(other, _)| other != value));
+            .find(|(value, _)| !first.is_empty() && first.iter().all(|(other, _)| other != value));
         let (value, write) =
             unknown.or(places.last()?.last().filter(|_| !places[0].iter().any(is_everywhere)))?;
         let what = format!(

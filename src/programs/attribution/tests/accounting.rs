@@ -132,6 +132,50 @@ proptest! {
     }
 
     #[test]
+    fn a_malformed_record_causes_no_work_and_excuses_none_on_another(
+        (sink, other) in (select(&SINKS[..5]), prop::option::of(select(&OTHERS[..4]))),
+        content in select(&["id=key-49999 sku=lamp amount=25", "id=order-3 amount=-25 why=malformed"][..]),
+    ) {
+        let program = |record, _| write(sink, RIGHT, record);
+        let further = write(other.unwrap_or(sink), content, 4);
+        let verdict = judge_with("", program, ALL, &format!("4 malformed; {further}"));
+        prop_assert!(!passes(&verdict), "{}", verdict);
+    }
+
+    #[test]
+    fn no_name_excuses_a_destination_that_the_contract_lacks(name in select(&["GET", "cache/#", "spare"][..])) {
+        let verdict = judge(CHARGE, ALL, &("fault;".to_owned() + &write(name, "refund=order-#", 3)));
+        prop_assert!(!passes(&verdict), "{}", verdict);
+    }
+
+    #[test]
+    fn a_total_has_no_more_repeated_shares_than_repetitions(shares in 1..5_usize, redeliveries in 0..5_usize) {
+        let last = format!("{} table/0 name=revenue sum={}", "3;".repeat(1 + redeliveries), 100 + 25 * shares);
+        prop_assert_eq!(passes(&judge(sum, &ALL[..3], &last)), shares <= redeliveries);
+    }
+
+    #[test]
+    fn the_records_of_one_key_are_sent_in_their_order(
+        states in prop::collection::vec(select(&["held", "released"][..]), 2..5),
+    ) {
+        let send = |state: &str, record| write("topic~funds", &format!("key=order-# value={state}"), record);
+        let program = |record, _| send("held", record) + &send("released", record);
+        let sends = String::from_iter(states.iter().map(|state| send(state, 3)));
+        let is_in_order = states.windows(2).any(|pair| pair == ["held", "released"]);
+        let verdict = judge_with("", program, &ALL[..3], &format!("3; {sends}"));
+        prop_assert_eq!(passes(&verdict), is_in_order, "{}", verdict);
+    }
+
+    #[test]
+    fn a_dead_letter_permits_only_the_outputs_before_it(is_last in any::<bool>(), sink in select(&SINKS[..5])) {
+        let program = |record, _| write("audit", "id=order-#", record) + &write(sink, RIGHT, record);
+        let mut writes = [write(sink, RIGHT, 3), "dlq id=order-3 n=3 sku=lamp;".into()];
+        writes.rotate_left((!is_last).into());
+        let rest = format!("3; fault; {}", writes.concat());
+        prop_assert_eq!(passes(&judge_with(PERMITS_DLQ, program, &ALL[..3], &rest)), is_last);
+    }
+
+    #[test]
     fn a_merged_total_passes_only_with_whole_shares_too(rest in prop_oneof![Just(0), 1..25_u64]) {
         let update = |key, sum| format!("topic~billing-store-changelog/{key} key=key-{key} value={sum}");
         let program = |record, _| update(record % 2, 25 + 25 * (record / 2));
@@ -213,7 +257,7 @@ fn what_a_correct_program_leaves_after_a_fault_is_expected() {
     for (rest, expected) in [
         ("3; table/9 id=order-3 state=new", "Excess"),
         ("3; cache/3 id=order-3", ""),
-        ("GET id=order-3; log line=retrying~order-3", ""),
+        ("log line=retrying~order-3", ""),
         ("4 malformed; topic~dlq value=malformed", ""),
     ] {
         assert_eq!(judge(program, ALL, &format!("fault; {rest}")), expected, "{rest}");

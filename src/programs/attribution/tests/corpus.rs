@@ -19,7 +19,7 @@ pub(super) struct Recorded {
     names: Vec<String>,
     planted: PlantedIds,
     /// Two serial runs, and one with a backlog.
-    runs: [Recording; 3],
+    pub runs: [Recording; 3],
     /// The last two of those runs are added to them.
     pub trials: Vec<Trial>,
     #[serde(skip)]

@@ -91,8 +91,10 @@ fn history(plan: &Plan, steps: &str) -> History {
                 offset: Offset(number as i64),
                 record,
             });
-            let content =
-                if rest == "malformed" { content("value.id=malformed") } else { order(number) };
+            let content = match rest {
+                "malformed" => content(&format!("key=key-{number}9999 value.id=malformed")),
+                _ => order(number),
+            };
             history.append(
                 by.clone(),
                 None,
@@ -551,10 +553,20 @@ fn a_dead_letter_excuses_only_its_own_share_of_a_total() {
 fn a_record_that_is_not_owed_excuses_only_its_own_excess() {
     let ping: Program = |_, now| format!("POST text=hello at={now}");
     let pings = |count| format!("4 malformed; {}", "POST text=hello at=1;".repeat(count));
-    assert_eq!(judge(ping, &[0, 1, 2, 3], &pings(1)), "");
+    let waiver = |at| {
+        format!(r#"waive."further writes to {at} for bad records" = "that is how it handles them""#)
+    };
+    assert_eq!(judge(ping, &[0, 1, 2, 3], &pings(1)), waiver("POST"));
+    assert_eq!(judge_with(&waiver("POST"), ping, &[0, 1, 2, 3], &pings(1)), "");
     assert_eq!(judge(ping, &[0, 1, 2, 3], &pings(2)), "Excess");
-    assert_eq!(judge(sum, &[0, 1, 2, 3], "4 malformed; table/0 name=revenue sum=125"), "");
-    assert_eq!(judge(sum, &[0, 1, 2, 3], "4 malformed; table/0 name=revenue sum=150"), "Excess");
+    assert_eq!(
+        judge(sum, &[0, 1, 2, 3], "4 malformed; table/0 name=revenue sum=125"),
+        waiver("table")
+    );
+    assert_eq!(
+        judge(sum, &[0, 1, 2, 3], "3; 3; 4 malformed; table/0 name=revenue sum=150"),
+        "Excess"
+    );
 }
 
 #[test]

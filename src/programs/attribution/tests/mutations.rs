@@ -4,7 +4,7 @@
 
 use proptest::{prelude::*, sample::Index, strategy::ValueTree, test_runner::TestRunner};
 use retrial_history::Field;
-use retrial_plan::{longest_match, matches_pattern};
+use retrial_plan::{Action, Step, longest_match, matches_pattern};
 
 use super::{
     corpus::{CORPUS, Recorded, Trial, Verdict, in_parallel},
@@ -71,6 +71,32 @@ fn pick<T>(index: Index, all: impl Iterator<Item = T>) -> Option<T> {
     (!all.is_empty()).then(|| all.swap_remove(index.index(all.len())))
 }
 
+/// True for the two kinds of write that are not compared, although no line of a contract says so: the dead letter of a malformed
+/// or rejected record, and a write to a destination that the serial run has written only before its first record.
+fn is_known_gap(program: &Recorded, trial: &Trial, written: &Output) -> bool {
+    let serial = &program.runs[0].observations;
+    let is_sample = |observed: &Observation| match &observed.fact {
+        Fact::Input(input) => match &input.source {
+            Source::Record(delivery) => delivery
+                .record
+                .iter()
+                .any(|record| trial.plan.producers.contains_key(&*record.producer)),
+            _ => true,
+        },
+        _ => false,
+    };
+    let is_there = |observed: &Observation| {
+        output(observed).is_some_and(|other| other.destination == written.destination)
+    };
+    if let Some(last) = serial.iter().rposition(is_there) {
+        return Some(last) < serial.iter().position(is_sample);
+    }
+    let is_rejection = |step: &Step| matches!(step.action, Action::FailCalls { repeats: true, .. });
+    let mut facts = trial.recording.observations.iter().map(|observed| &observed.fact);
+    trial.plan.steps.iter().any(is_rejection)
+        || facts.any(|fact| matches!(fact, Fact::Irregular(_, Irregularity::Malformed)))
+}
+
 /// A write of a program, with its contract.
 #[derive(Clone, Copy)]
 struct Target<'t> {
@@ -78,6 +104,8 @@ struct Target<'t> {
     output: &'t Output,
     contract: &'t ContractPlan,
     is_overwritten: bool,
+    /// True if it goes to a topic that the group reads, and that its contract has no output for.
+    is_retry: bool,
 }
 
 impl Target<'_> {
@@ -102,7 +130,10 @@ impl Target<'_> {
                 .contract;
             let (name, key) = (output.destination.to_string(), output.change.key());
             let is_overwritten = key.is_some() && last[&(&output.destination, key)] > at;
+            let is_unlisted = contract.causes.iter().all(|cause| cause.output != name);
             let is_excused = contract.waiver(&name).is_some()
+                || (is_unlisted
+                    && (!output.effects.is_empty() || is_known_gap(program, trial, output)))
                 || contract.background.contains(&name)
                 || (contract.by_final_value.contains(&name) && is_overwritten)
                 || contract.merged.contains_key(&name) && key.is_none()
@@ -110,7 +141,10 @@ impl Target<'_> {
             let is_write = matches!(output.change, Change::Append | Change::Set(_))
                 && output.medium != Medium::View
                 && !trial.plan.has_sink_at(&output.by);
-            (is_write && !is_excused).then_some(Target { at, output, contract, is_overwritten })
+            let mut reads = trial.recording.groups.values().flat_map(|group| &group.reads);
+            let is_retry = reads.any(|topic| name == format!("topic {topic}")) && is_unlisted;
+            let target = Target { at, output, contract, is_overwritten, is_retry };
+            (is_write && !is_excused).then_some(target)
         });
         all.collect()
     }
@@ -137,17 +171,18 @@ impl Target<'_> {
     }
 
     fn is_masked(&self, field: &Field) -> bool {
-        // Beside the copy of its record, a dead letter may have anything.
+        // Beside the copy of its record, a dead letter or a retry may have anything.
         let permitted = longest_match(&self.contract.permit, &self.output.destination)
             .filter(|(_, own)| !own.mirror);
+        let is_copied =
+            field.name.starts_with(Field::VALUE) && self.output.content.fields.contains(field);
         let is_free = permitted.is_some_and(|(_, own)| {
-            let is_copied =
-                field.name.starts_with(Field::VALUE) && self.output.content.fields.contains(field);
             field.is_incidental
                 || (own.content.is_empty() && own.instead_of.is_none() && !is_copied)
         });
         let mut mask = self.contract.mask_of(&self.output.destination).iter();
         is_free
+            || (self.is_retry && !is_copied)
             || mask
                 .any(|masked| matches_pattern(&format!("*.{masked}"), &format!(".{}", path(field))))
             || self
@@ -225,7 +260,7 @@ impl Target<'_> {
                 fields.retain(|field| element(field).is_none_or(|other| other == own));
                 return Some(vec![rest, changed]);
             }
-            Repeat if is_append => {}
+            Repeat if is_append && !self.is_retry => {}
             _ => return None,
         }
         if !matches!(mutation, Add | AddElsewhere | Repeat) {

@@ -39,7 +39,7 @@ fn merged_updates_are_judged_by_the_last_of_each_key_and_window() {
     for (early, expected) in [(12, ""), (11, "Shortfall"), (13, "Excess")] {
         let last =
             count(3, 0).replace("early value.count=12", &format!("early value.count={early}"));
-        assert_eq!(judge(count, &[0, 2], &format!("1; 3; {last}")), expected);
+        assert_eq!(judge(count, &[0, 2], &format!("1; 3; 3; {last}")), expected);
     }
 }
 

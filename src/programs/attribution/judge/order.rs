@@ -1,0 +1,74 @@
+//! Checks the order among the outputs of one record. That between records is the guarantee `effects-in-key-order`.
+
+use std::collections::BTreeMap;
+
+use retrial_history::Field;
+
+use crate::judge::{
+    Judge,
+    ids::InputIndex,
+    ledger::{Match, Write},
+    unexpected::Remains,
+};
+
+/// Returns the usual outputs that a delivery has caused after its alternative, for a record that has remained incomplete.
+///
+/// An alternative ends the work on its record, so it permits only what was done until then. An order that is shipped after its
+/// charge went to a dead-letter topic is neither of its two outcomes.
+pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
+    let judge @ Judge { spec, ledger, .. } = remains.judge;
+    let is_incomplete = |work: InputIndex| {
+        spec.owed(&judge.class(work)).iter().any(|effect| ledger.inputs[work].count(*effect) == 0)
+    };
+    // The inputs that were put aside, each with its latest delivery then.
+    let (mut diverted, mut later) = (BTreeMap::new(), Vec::new());
+    for write in remains.writes() {
+        let (alternatives, usual): (Vec<&Match>, Vec<_>) =
+            write.matches.iter().partition(|matched| matched.effect == spec.alternative());
+        // A shared entry has no matches, so nothing shows for which of several deliveries it was written.
+        let entries = write.unmatched.iter().filter(|item| item.is_expected);
+        let entries = entries
+            .flat_map(|item| &item.named)
+            .map(|work| (*work, ledger.inputs[*work].receipts.len().checked_sub(1)));
+        let mut own = usual.iter().map(|matched| (matched.work, matched.receipt)).chain(entries);
+        if spec.required().any(|destination| destination.name == write.output.destination)
+            && own
+                .any(|(work, receipt)| diverted.get(&work) == Some(&receipt) && is_incomplete(work))
+        {
+            later.push(write);
+        }
+        diverted.extend(alternatives.iter().map(|matched| (matched.work, matched.receipt)));
+    }
+    later
+}
+
+/// Returns the records of a topic that were sent only after another output of their input with the same key, although the serial
+/// run sends them first. Kafka keeps that order, so its readers may rely on it. A repetition of both restores it.
+pub(crate) fn reversed<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
+    let (judge, mut all) = (remains.judge, Vec::new());
+    for destination in judge.spec.required().filter(|destination| destination.is_topic) {
+        // By input and key, and then by their position in the serial run, the first and the last write of each output.
+        let mut sent = BTreeMap::<_, BTreeMap<_, [&Write; 2]>>::new();
+        for write in remains.writes().filter(|write| write.output.destination == destination.name) {
+            let fields = write.output.content.fields.iter();
+            let key = fields.filter(|field| field.name.starts_with(Field::KEY));
+            let key = Vec::from_iter(key.map(|field| &field.value));
+            for matched in write.matches.iter().filter(|_| !key.is_empty()) {
+                let mut owed = judge.owed(destination, matched.work);
+                let Some((_, own)) =
+                    owed.find(|(effect, own)| *effect == matched.effect && own.is_named)
+                else {
+                    continue;
+                };
+                let outputs = sent.entry((matched.work, key.clone())).or_default();
+                outputs.entry(own.position).or_insert([write; 2])[1] = write;
+            }
+        }
+        for outputs in sent.into_values() {
+            let pairs = outputs.values().zip(outputs.values().skip(1));
+            let reversed = pairs.filter(|([first, _], [_, next])| first.event > next.event);
+            all.extend(reversed.map(|([first, _], _)| *first));
+        }
+    }
+    all
+}
