@@ -27,7 +27,7 @@ pub(crate) fn describe_event(case: &Case<'_>, event: &Event) -> String {
     use TransactionChange::{Decided, MarkerRejected};
     let node = &event.node;
     match &event.kind {
-        EventKind::Machine(MachineEvent::Stopped { .. }) => describe_stopped(case, event),
+        EventKind::Machine(MachineEvent::Stopped { .. }) => describe_stopped(case, event, ""),
         EventKind::Group { group, change: GroupChange::OffsetsCommitted { client, .. } } => {
             format!("{client} set the offsets of {group}")
         }
@@ -116,8 +116,9 @@ pub(crate) fn describe_event(case: &Case<'_>, event: &Event) -> String {
     }
 }
 
-/// Describes the end of a process: `billing/1 crashed`, `billing/1 ended after SIGTERM`.
-pub(crate) fn describe_stopped(case: &Case<'_>, stop: &Event) -> String {
+/// Describes the end of a process: `billing/1 crashed`, `billing/1 ended after SIGTERM`. `when` is empty or begins with a
+/// space. It precedes the program's own message, so that the two cannot be read as one.
+pub(crate) fn describe_stopped(case: &Case<'_>, stop: &Event, when: &str) -> String {
     let node = &stop.node;
     let Some(MachineEvent::Stopped { loss }) = stop.kind.machine() else {
         unreachable!("{node} has stopped by this event")
@@ -125,11 +126,11 @@ pub(crate) fn describe_stopped(case: &Case<'_>, stop: &Event) -> String {
     let is_requested =
         stop.cause.is_some_and(|cause| case.history.event(cause).kind.trial().is_some());
     match failure_of_program(case, stop) {
-        Some(failure) => format!("{node} stopped: {failure}"),
+        Some(failure) => format!("{node} stopped{when}: {failure}"),
         None if *loss == Loss::Nothing && is_requested && case.is_program(node) => {
-            format!("{node} ended after SIGTERM")
+            format!("{node} ended after SIGTERM{when}")
         }
-        None => format!("{node} {}", describe_end(*loss)),
+        None => format!("{node} {}{when}", describe_end(*loss)),
     }
 }
 

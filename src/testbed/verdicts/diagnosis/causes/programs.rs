@@ -13,7 +13,7 @@ use retrial_model::{Acked, Commit, END, Entry, ReportedOutcome, Transaction, mac
 use retrial_plan::{Cause, EffectKind};
 use retrial_types::{SortedMap, TopicPartition};
 
-use super::evidence::{describe_stopped, evidence_of};
+use super::evidence::evidence_of;
 use super::failed_sends::{failed_sends, why_never_sent, why_send_failed};
 use super::repeated::{Completion, Repetition, why_repeated_work};
 use super::{
@@ -223,7 +223,7 @@ pub(crate) fn why_value_recurs(
     let output = write.kind.output()?;
     let is_one_write = first != done && case.history.write_behind(first) == Some(write);
     if is_one_write && stateful.contains(&output.destination) {
-        let says = format!("{output}, which counts a redelivered record again");
+        let says = format!("a redelivered record was counted again: {output}");
         return Some(Reason::new(Cause::TotalDiffers, [Evidence::new(write.id, says)]));
     }
     let mut later = case.events_of_members(group, write.id..done);
@@ -415,7 +415,7 @@ pub(crate) fn why_dropped_by_program(
     } else if let Some((first, stop)) = interrupted {
         why[0].says = format!("{node} received {place} again, and did not work on it").into();
         why.push(Evidence::new(first.id, format!("{} received {place}", first.node)));
-        why.push(Evidence::new(stop, describe_stopped(case, case.history.event(stop))));
+        why.push(evidence_of(case, case.history.event(stop)));
         Cause::SkippedAsDuplicate
     } else if let Some(fault) = fault_on_output(case, group, partition, entry, poll, commit) {
         why.push(evidence_of(case, fault));

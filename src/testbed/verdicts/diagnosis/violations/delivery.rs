@@ -382,10 +382,10 @@ impl<'i, 'a> Describer<'i, 'a> {
         partition: &TopicPartition,
     ) -> String {
         let event = self.case.history.event(stop);
-        let ended = describe_stopped(self.case, event);
+        let ended = |when: &str| describe_stopped(self.case, event, when);
         let delivery = delivered.map(|delivered| &self.case.history.event(delivered).kind);
         let Some(EventKind::Program(ProgramEvent::Polled { records })) = delivery else {
-            return ended;
+            return ended("");
         };
         let done =
             records.iter().filter(|record| record.partition == *partition).filter(|record| {
@@ -396,8 +396,8 @@ impl<'i, 'a> Describer<'i, 'a> {
             });
         let done = ranges(done.map(|record| record.offset.0));
         match &*done {
-            "" => format!("{ended} before it had {} any of them", self.verb),
-            done => format!("{ended} after it had {} {partition}@{done}", self.verb),
+            "" => ended(&format!(" before it had {} any of them", self.verb)),
+            done => ended(&format!(" after it had {} {partition}@{done}", self.verb)),
         }
     }
 }
