@@ -20,6 +20,8 @@ pub struct Violation {
     pub why: Vec<Evidence>,
     /// For a real program: the faults that preceded it, and the errors that were printed. Exemptions do not rest on it.
     pub context: Vec<Evidence>,
+    /// For a real program: what happened to its first record or its requests, oldest first, whatever the cause.
+    pub timeline: Vec<Evidence>,
     /// For a real program: what replaces the usual advice for the cause.
     pub own_advice: Option<Advice>,
 }
@@ -68,6 +70,7 @@ impl Violation {
             cause,
             why,
             context: Vec::new(),
+            timeline: Vec::new(),
             own_advice: None,
         }
     }
@@ -77,9 +80,12 @@ impl Violation {
         self.own_advice.unwrap_or_else(|| Advice::of(self.cause))
     }
 
-    /// Returns the chain with its context, oldest first.
+    /// Returns the chain with its context and its timeline, oldest first.
     pub fn evidence(&self) -> Vec<Evidence> {
         let mut all = [&self.why[..], &self.context].concat();
+        let is_new = |link: &&Evidence| all.iter().all(|known| known.event != link.event);
+        let new = Vec::from_iter(self.timeline.iter().filter(is_new).cloned());
+        all.extend(new);
         all.sort_by_key(|evidence| evidence.event);
         all
     }

@@ -64,6 +64,10 @@ causes! {
     /// again.
     ReprocessedAfterRebalance =>
         "Commit when partitions are revoked, and make the work idempotent, because that commit can fail.";
+    /// A member gave up the partition in an orderly way, at a shutdown or in a rebalance, and had not tried to commit its
+    /// work. So the next owner did it again. That needs no crash, and happens at every deployment.
+    ReprocessedAfterHandover =>
+        "Finish and commit the work in hand when a partition is revoked, and after SIGTERM before the program exits.";
     /// After an error, close() committed records that had been returned but not processed.
     ClosedAfterError => "Set enable.auto.commit=false and commit only processed records, so that close() commits nothing.";
     /// Records were handed off to another task and committed, but the task never finished them.

@@ -54,8 +54,10 @@ impl fmt::Display for Moment<'_> {
 
 /// Returns the moments of a violation of `of`, the most telling first.
 pub(crate) fn moments<'t>(trial: &'t Trial, of: &str, violation: &Violation) -> Vec<Moment<'t>> {
-    let evidence: Vec<_> =
-        violation.evidence().iter().map(|link| trial.history.event(link.event)).collect();
+    // The timeline also has what went right.
+    let links = violation.why.iter().chain(&violation.context);
+    let mut evidence = Vec::from_iter(links.map(|link| trial.history.event(link.event)));
+    evidence.sort_by_key(|event| event.id);
     let call = lost_send(trial, violation, &evidence).or_else(|| faulted_call(trial, &evidence));
     let others = match violation.cause {
         ClosedAfterError | CommittedBeforeProcessing | HandedOff => {

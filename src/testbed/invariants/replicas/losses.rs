@@ -13,7 +13,7 @@ use retrial_types::Offset;
 
 use super::invariant::{Detected, Invariant, InvariantViolation};
 use super::{partition::Partition, view::View};
-use crate::violation::{Evidence, Violation, at};
+use crate::violation::{Evidence, Reason, Violation, at};
 
 /// The loss of records by a replica: its cause and event.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -123,9 +123,8 @@ impl Partition<'_> {
         let records = offsets.map_or(Vec::new(), |(first, last)| {
             (first.0..=last.0).map(|offset| at(self.id, Offset(offset))).collect()
         });
-        let anomaly = invariant.anomaly().into();
-        let violation =
-            Violation { anomaly, what, records, cause, why, context: Vec::new(), own_advice: None };
+        let anomaly = invariant.anomaly();
+        let violation = Violation::new(anomaly, what, Reason { cause, why }).of(records);
         InvariantViolation { invariant, partition: self.id.clone(), violation, exemption }
     }
 }

@@ -1,7 +1,8 @@
 //! Adapts the remedy of a cause to a real program.
 //!
 //! A remedy must not advise what the history shows that the program does already. If nothing of it is left, there is no
-//! advice. A library is blamed only for what the application cannot have caused.
+//! advice. Nor is there any for a cause that is only what remains when no other fits.
+//! A library is blamed only for what the application cannot have caused.
 
 use retrial_history::{ClientEvent, Event, Field, Output, ProducerSetup, ProgramEvent, RecordId};
 use retrial_invariants::{Advice, Violation, unassigned};
@@ -49,9 +50,10 @@ impl<'a> Seen<'_, 'a> {
             SkippedAfterError if self.attempts() > 1 => Some(
                 "When the retries run out, stop without a commit or write the record to a dead-letter topic.",
             ),
-            SkippedByProgram if case.contract(of).is_some() => {
-                Some("Find the branch that drops such a record, or the buffer that keeps it.")
-            }
+            // These say where it went wrong, and not why. With a hand-written effect, that effect may be what is wrong.
+            SkippedByProgram if case.contract(of).is_some() => None,
+            RepeatedByProgram | ParallelWorkers | ReorderedBetweenHops => None,
+            AcceptedTooEarly | LostBetweenHops | RepeatedBetweenHops if !self.is_interrupted() => None,
             OutputDiffers if self.is("unexpected") => Some(
                 "Find the path that writes this only after a fault. If it is intended, `mask` the \
                  field that differs, or `waive` \"further writes to OUTPUT\" in the contract.",
@@ -68,7 +70,7 @@ impl<'a> Seen<'_, 'a> {
             ),
             NotRevoked => Some(STOP_WORK),
             Redelivered if !case.shares.contains_key(of) => None,
-            ReprocessedAfterRestart | ReprocessedAfterRebalance
+            ReprocessedAfterRestart | ReprocessedAfterRebalance | ReprocessedAfterHandover
                 if self.commits_in_transactions() =>
             {
                 self.outputs().any(|it| it.record.is_none()).then(|| ReprocessedAfterAbort.remedy())
@@ -233,6 +235,14 @@ impl<'a> Seen<'_, 'a> {
 
     fn events(&self) -> impl Iterator<Item = &'a Event> {
         self.violation.why.iter().map(|it| self.case.history.event(it.event))
+    }
+
+    /// True if the evidence shows what interrupted the work: a stop, or the end of a send.
+    fn is_interrupted(&self) -> bool {
+        self.events().any(|event| {
+            event.kind.is_stop()
+                || matches!(event.kind.program(), Some(ProgramEvent::SendEnded { .. }))
+        })
     }
 
     /// Returns the outputs from which the work in the evidence was inferred.

@@ -8,7 +8,7 @@ use retrial_model::Model;
 use retrial_plan::{Reference, Subject};
 
 use crate::diagnosis::context::{context_of, printed_lines};
-use crate::diagnosis::{advice::advice_for, case::Case, causes, violations};
+use crate::diagnosis::{advice::advice_for, case::Case, causes, timeline::timeline_of, violations};
 
 /// Describes anomalies of the group, topic, partition or producer `of`. Each one is part of a returned violation.
 pub fn explain<'a>(
@@ -24,6 +24,7 @@ pub fn explain<'a>(
         let mut violation = with_root_cause(model, invariants, of, violation);
         if !case.programs_in(name, &violation).is_empty() {
             violation.context = context_of(&case, &lines, name, &violation);
+            violation.timeline = timeline_of(&case, name, &violation);
             violation.own_advice = Some(advice_for(&case, name, &violation));
         }
         violation

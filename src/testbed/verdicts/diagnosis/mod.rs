@@ -10,6 +10,7 @@
 //! | `causes` | finds the first thing that went wrong |
 //! | `violations` | groups anomalies with a common cause, and describes each group with its evidence |
 //! | `faults`, `context` | the faults that preceded a violation of a real program, and the errors that it printed |
+//! | `timeline` | what a real program did with the record of a violation |
 //! | `advice` | adapts a remedy to what a real program does already |
 
 mod advice;
@@ -18,6 +19,7 @@ mod causes;
 mod context;
 mod explain;
 mod faults;
+mod timeline;
 mod violations;
 
 pub use explain::{explain, with_root_cause};

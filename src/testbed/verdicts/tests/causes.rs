@@ -320,7 +320,7 @@ const REPEATED: &str = "
     billing/1 polls 0
     billing/1 processes 0 0
     log 0
-    = reprocessed-after-rebalance billing processed-at-most-once 0@0
+    = reprocessed-after-handover billing processed-at-most-once 0@0
 
     # a member that is too slow loses its partition, then its commit fails, and then its program dies
     billing/1 joins 1 orders-0
@@ -404,7 +404,7 @@ const REPEATED: &str = "
     billing/2 polls 0..1
     billing/2 processes 0..1
     billing/1 processes 0..1
-    = reprocessed-after-rebalance billing processed-at-most-once 0@0 0@1
+    = reprocessed-after-handover billing processed-at-most-once 0@0 0@1
 
     # a member that leaves in order without a commit
     billing/1 starts 0 reset-to-earliest
@@ -416,12 +416,12 @@ const REPEATED: &str = "
     billing/1 starts 0 reset-to-earliest
     billing/1 polls 0
     billing/1 processes 0
-    = reprocessed-after-restart billing processed-at-most-once 0@0
+    = reprocessed-after-handover billing processed-at-most-once 0@0
     - ...
     - billing/1 left the group: closed
     Another member has taken the partition over.
     * billing/1 leaves closed =>
-    = reprocessed-after-rebalance billing processed-at-most-once 0@0
+    = reprocessed-after-handover billing processed-at-most-once 0@0
 
     # a member that is too slow revokes its partitions first, and is closed later
     billing/1 starts 0 reset-to-earliest

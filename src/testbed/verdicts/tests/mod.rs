@@ -39,6 +39,7 @@ fn verdict(guarantee: Guarantee, of: &str, lines: &str) -> Verdict {
 /// ! billing/1 skipped orders-0@1..2      its description, or the whole text of another verdict
 /// - the log holds orders-0@1..2          its evidence; `...` stands for any
 /// + b1 crashed                           its whole context
+/// ~ billing/1 received orders-0@1        its whole timeline
 /// > Set acks=all                         the start of its remedy, or `nothing`
 /// * log 0..1 => log 0; log orders-1@     changes the history for the verdicts below, until the next changes
 /// ```
@@ -66,7 +67,8 @@ fn check_cases(cases: &str) {
             } else if let Some(verdict) = line.strip_prefix("= ") {
                 is_checked = true;
                 let mut expected = Vec::new();
-                while let Some(line) = lines.next_if(|line| line.starts_with(['!', '-', '+', '>']))
+                while let Some(line) =
+                    lines.next_if(|line| line.starts_with(['!', '-', '+', '~', '>']))
                 {
                     expected.push(line);
                 }
@@ -124,6 +126,9 @@ fn assert_description(violation: &Violation, expected: &[&str]) {
     let context = violation.evidence().into_iter().filter(|it| violation.context.contains(it));
     let context: Vec<String> = context.map(|it| it.says.to_string()).collect();
     assert!(of_kind("+ ").count() == 0 || of_kind("+ ").eq(&context), "{context:#?}");
+    let timeline =
+        Vec::from_iter(violation.timeline.iter().map(|evidence| evidence.says.trim_end()));
+    assert!(of_kind("~ ").count() == 0 || of_kind("~ ").eq(timeline.clone()), "{timeline:#?}");
     let chain: Vec<&str> = of_kind("- ").collect();
     let said: Vec<&str> = violation.why.iter().map(|evidence| &*evidence.says).collect();
     match chain.iter().position(|line| *line == "...") {

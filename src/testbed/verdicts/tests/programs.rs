@@ -18,6 +18,16 @@ fn the_cause_is_the_first_thing_that_went_wrong() {
 }
 
 #[test]
+fn a_violation_has_the_timeline_of_its_record_and_no_advice_without_a_cause() {
+    check_cases(TIMELINES);
+}
+
+#[test]
+fn work_that_is_repeated_after_an_orderly_stop_has_a_cause_of_its_own() {
+    check_cases(HANDOVERS);
+}
+
+#[test]
 fn a_machines_name_covers_all_producers_of_its_process() {
     use retrial_plan::Guarantee::{AckedRecordsSurvive, NoDuplicateAppend};
     let lines = "shop-is-a-program
@@ -30,6 +40,62 @@ fn a_machines_name_covers_all_producers_of_its_process() {
     let resent = super::verdict(NoDuplicateAppend, "shop", &lines);
     assert!(matches!(resent, super::Verdict::Violated { .. }), "{resent:?}");
 }
+
+const TIMELINES: &str = "
+    # a call is made twice
+    is-a-program
+    shop acks 0..1
+    billing/1 joins 1 orders-0
+    billing/1 polls 0..1
+    billing/1 processes 0..1
+    billing/1 stores-pending 0..1
+    billing/1 fails-on 1
+    billing/1 processes 1
+    billing/1 commits 2
+    log 0..1
+    = repeated-by-program billing effect-at-most-once 0@1
+    ~ billing/1 received orders-0@1
+    ~ billing/1 wrote to POST payments/charges:
+    ~ billing/1 failed on orders-0@1: HandlerException
+    ~ billing/1 committed past orders-0@1
+    > nothing
+
+    # the message of a program ends its line
+    is-a-program
+    shop acks 0..1
+    billing/1 polls 0..1
+    billing/1 processes 0
+    billing/1 commits 2
+    billing/1 fails-with deadlock detected
+    log 0..1
+    = unseen billing effect-at-least-once
+    - ...
+    - billing/1 stopped after it had applied orders-0@0: deadlock detected";
+
+const HANDOVERS: &str = "
+    # a member gives up its partition without a commit
+    is-a-program
+    shop acks 0
+    billing/1 starts 0 committed
+    billing/1 polls 0
+    billing/1 processes 0
+    billing/1 ends
+    billing/2 starts 0 committed
+    billing/2 polls 0
+    billing/2 processes 0
+    log 0
+    = reprocessed-after-handover billing effect-at-most-once 0@0
+    > Finish and commit
+    * billing/1 ends => billing/1 leaves closed; billing/1 ends
+    = reprocessed-after-handover billing effect-at-most-once 0@0
+    * billing/1 ends => billing/1 gives-up orders-0; billing/1 joins 2 orders-1; billing/1 crashes
+    = reprocessed-after-handover billing effect-at-most-once 0@0
+    * billing/1 ends => billing/1 crashes
+    = reprocessed-after-restart billing effect-at-most-once 0@0
+    * billing/1 ends => billing/1 leaves closed; billing/1 fails-with KeyError
+    = reprocessed-after-restart billing effect-at-most-once 0@0
+    * billing/1 ends => billing/1 tries-to-commit 1; billing/1 gives-up orders-0
+    = reprocessed-after-rebalance billing effect-at-most-once 0@0";
 
 const EFFECTS: &str = "
     # two required effects, or a dead letter

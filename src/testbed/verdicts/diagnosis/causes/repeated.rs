@@ -5,7 +5,7 @@
 //! commit was made.
 
 use retrial_history::{
-    ClientEvent, Event, EventId, LeaveReason, MachineEvent, NO_RESPONSE, PositionReason,
+    ClientEvent, Event, EventId, LeaveReason, Loss, MachineEvent, NO_RESPONSE, PositionReason,
 };
 use retrial_invariants::{Evidence, Reason};
 use retrial_model::{EffectiveOwnership, Entry, first_after, withdrawal};
@@ -109,7 +109,7 @@ pub(crate) fn why_repeated_work<'i, 'a>(
     let turn = undone_commit(case, record, earlier, later).or_else(|| {
         let separated = separated_from_offset(case, (partition, record.offset), earlier.done);
         let separated = separated.filter(|(_, event)| event.id < later.done);
-        let turns = [separated, lost_partition(case, group, earlier, later)];
+        let turns = [separated, lost_partition(case, record, earlier, later)];
         turns.into_iter().flatten().min_by_key(|(_, event)| event.id)
     });
     let Some((cause, event)) = turn else { return unexplained };
@@ -196,11 +196,11 @@ fn undone_commit<'a>(
 /// Returns how the earlier member lost the partition before the group had committed the record.
 fn lost_partition<'a>(
     case: &Case<'a>,
-    group: &str,
+    record: Repetition<'_>,
     earlier: Attempt<'_, 'a>,
     later: Attempt<'_, 'a>,
 ) -> Option<TurningPoint<'a>> {
-    let ended = earlier.ownership.ended?;
+    let (group, ended) = (record.group, earlier.ownership.ended?);
     let activity = case.activity.get(&**earlier.ownership.member);
     let failed = activity.and_then(|activity| first_after(&activity.failures, earlier.done));
     // The member still owns the partition, and its client redelivers the whole batch.
@@ -217,7 +217,23 @@ fn lost_partition<'a>(
     let members = [earlier, later].map(|attempt| &**attempt.ownership.member);
     let has_stopped = matches!(ended.kind.machine(), Some(MachineEvent::Stopped { .. }));
     let closed = matches!(withdrawal(ended), Some(LeaveReason::Closed | LeaveReason::Unsubscribed));
-    let cause = if has_stopped || closed {
+    let is_revoked = matches!(ended.kind.client(), Some(ClientEvent::Revoked { .. }));
+    let has_tried_to_commit = case.group(group).commit_calls.iter().any(|call| {
+        **call.member == *members[0]
+            && (earlier.ownership.began.id..later.ownership.began.id).contains(&call.invoked)
+            && call
+                .offsets
+                .iter()
+                .any(|upto| upto.partition == *record.partition && upto.offset > record.offset)
+    });
+    // A program that fails may close its consumer too, and a library leaves the group after a poll timeout.
+    let is_orderly = match stop_before_rejoining(case, group, ended) {
+        Some(loss) => loss == Loss::Nothing && (has_stopped || closed || is_revoked),
+        None => is_revoked,
+    };
+    let cause = if is_orderly && !has_tried_to_commit {
+        Cause::ReprocessedAfterHandover
+    } else if has_stopped || closed {
         Cause::ReprocessedAfterRestart
     } else if describe_instance(case, group, members).is_some() {
         Cause::Fenced
@@ -225,4 +241,12 @@ fn lost_partition<'a>(
         Cause::ReprocessedAfterRebalance
     };
     Some((cause, ended))
+}
+
+/// Returns how a member stops at this event of its own or after it, unless it joins its group again first.
+fn stop_before_rejoining(case: &Case<'_>, group: &str, ended: &Event) -> Option<Loss> {
+    let mut joins = case.group(group).joins.iter().map(|join| join.event);
+    let rejoined = joins.find(|join| join.id > ended.id && join.node == ended.node);
+    let (stop, loss) = case.stops(&ended.node).find(|(stop, _)| *stop >= ended.id)?;
+    rejoined.is_none_or(|join| stop < join.id).then_some(loss)
 }
