@@ -162,3 +162,24 @@ fn an_unexpected_output_is_no_allowed_duplicate() {
     let report = twins("refund-after-retry", "--only error", "✗ worker writes a wrong value");
     assert!(report.contains("value.refund=") && !report.contains("duplicates work"), "{report}");
 }
+
+#[test]
+#[ignore = "needs Go"]
+fn the_fault_that_left_the_work_behind_is_blamed_and_not_the_one_during_which_it_is_repeated() {
+    let report = twins("late-sweeper", "--only error,leader-stop", "! worker duplicates work");
+    assert!(
+        report.contains("under   an error response;") && !report.contains("a leader shutdown"),
+        "{report}"
+    );
+    assert_eq!(report.matches("wrote to POST api/charges").count(), 2, "{report}");
+    assert!(report.contains(" committed past ") && !report.contains('→'), "{report}");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn duplicates_at_an_orderly_stop_are_a_finding_apart_from_those_at_a_crash() {
+    let orderly = "! worker duplicates work (reprocessed-after-handover)\n    under   SIGTERM;";
+    let report = twins("exits-uncommitted", "--only kill,terminate", orderly);
+    assert!(report.contains("(reprocessed-after-restart)\n    under   SIGKILL;"), "{report}");
+    assert!(report.contains("Finish and commit the work"), "{report}");
+}

@@ -612,6 +612,7 @@ fn reporter(
 }
 
 /// Returns the line about a new finding and, if it fails the check, its violation and command. The report has the evidence.
+/// It names no fault, because the reduction may show that another is to blame.
 fn announcement(title: &str, finding: &Finding, limits: &Limits, streams: &Streams) -> String {
     let (label, details) = match finding.severity {
         Severity::Failure => {
@@ -623,9 +624,8 @@ fn announcement(title: &str, finding: &Finding, limits: &Limits, streams: &Strea
         Severity::Accepted => (Tone::Warning.paint(" ACCEPTED"), String::new()),
         Severity::Allowed => (Tone::Warning.paint("  ALLOWED"), String::new()),
     };
-    let (seconds, under) =
-        (limits.began.elapsed().as_secs_f64(), finding.under.first().map_or("", String::as_str));
-    streams.layout().finish(format!("{label} [{seconds:5.1}s] {title} under {under}\n{details}"))
+    let seconds = limits.began.elapsed().as_secs_f64();
+    streams.layout().finish(format!("{label} [{seconds:5.1}s] {title}\n{details}"))
 }
 
 /// Returns the lines about a question that needs no fault, so that its owner need not wait for the search.

@@ -211,8 +211,12 @@ pub struct Finding {
     pub reason: Option<String>,
     /// The name of its cause, for `retrial explain`.
     pub cause: Option<String>,
-    /// The faults under which it occurred: `SIGKILL`, `a slow response and then SIGTERM`.
+    /// The faults that cause it, each shown by a trial with no other or by one without it: `SIGKILL`, `a slow response and then SIGTERM`.
+    /// It is `an undetermined fault` if there is no such trial.
     pub under: Vec<String>,
+    /// The faults of the other rounds in which it occurred. They were not tried alone.
+    #[serde(default)]
+    pub seen_with: Vec<String>,
     /// The number of rounds in which it occurred.
     pub rounds: usize,
     /// The fault of the trial that shows it, and its failure rate.
@@ -473,6 +477,9 @@ impl fmt::Display for Finding {
         let plural = if self.rounds == 1 { "" } else { "s" };
         writeln!(f, "{}", self.title)?;
         writeln!(f, "    under   {}; in {} round{plural}", self.under.join(", "), self.rounds)?;
+        if !self.seen_with.is_empty() {
+            writeln!(f, "    seen    with {}; not tried alone", self.seen_with.join(", "))?;
+        }
         writeln!(f, "    first   {}", self.trigger)?;
         self.violation.iter().try_for_each(|it| writeln!(f, "    result  {it}"))?;
         self.evidence.iter().try_for_each(|it| writeln!(f, "           {it}"))?;

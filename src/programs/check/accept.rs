@@ -41,7 +41,7 @@ impl Occurrence {
         for (claim, judgement) in tried.judgements.iter().enumerate() {
             let finds = match judgement {
                 _ if tried.attempt.stage.claims[claim].is_detail() => continue,
-                Judgement::Violated(finds) => finds.iter().map(|it| Some(&it.0)).collect(),
+                Judgement::Violated(finds) => finds.iter().map(|seen| Some(&seen.find)).collect(),
                 Judgement::Unknown(_) => vec![None],
                 _ => continue,
             };

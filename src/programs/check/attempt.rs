@@ -1,17 +1,18 @@
 //! Runs a trial, and divides its results among its rounds.
 
-use std::{cell::OnceCell, ops::Range, sync::Arc};
+use std::{cell::OnceCell, ops::Range, sync::Arc, time::Duration};
 
 use retrial_history::{EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, TrialEvent};
 use retrial_host::run_observed;
-use retrial_plan::{Expectation, Guarantee};
+use retrial_plan::{Action, End, EventName, Expectation, Guarantee, Plan, Span, Trigger};
 use retrial_report::Notices;
 use retrial_search::{Anomaly, Find};
 use retrial_trial::ActKind;
 use retrial_types::SortedSet;
 use retrial_verdicts::{Trial, TrialEnd, Verdict, Violation};
 
-use crate::claims::{Judgement, Symptom, deviation};
+use crate::claims::{Judgement, Origin, Symptom, deviation};
+use crate::faults::{Injection, step, when};
 use crate::outputs::{Remarks, is_surprising, remarks};
 use crate::points::{Point, activities, points, successions};
 use crate::rounds::{END, Round, fault_id, plan_of, round_id};
@@ -23,6 +24,9 @@ use crate::verdicts::RoundVerdicts;
 #[cfg(test)]
 pub(crate) static JUDGED: std::sync::Mutex<Vec<Tried>> = std::sync::Mutex::new(Vec::new());
 
+/// The id of the step that fires when a trial has waited after its last round.
+const WAITED: &str = "waited";
+
 /// What repeats a trial.
 #[derive(Clone, Debug)]
 pub(crate) struct Attempt {
@@ -30,6 +34,8 @@ pub(crate) struct Attempt {
     /// At least one.
     pub rounds: Vec<Round>,
     pub seed: u64,
+    /// How long it goes on after its last round, in place of rounds that only gave a timer of the program its time.
+    pub wait: Option<Span>,
 }
 
 /// What is kept of one round.
@@ -49,6 +55,8 @@ pub(crate) struct Tried {
     pub has_begun: bool,
     /// False if a fault could not be injected, because its point did not occur or no machine had its role.
     pub has_fired: bool,
+    /// Those of its faults that were injected.
+    pub injected: Vec<Fault>,
     /// True if it ran for another purpose, such as a reduction. Its violations count, but it is no evidence that a claim holds.
     pub is_incidental: bool,
     /// True if the trial did not become quiescent after it.
@@ -85,13 +93,18 @@ impl Tried {
         Tried { is_incidental: true, remarks: Remarks::new(), ..self }
     }
 
+    /// True if the record of a violation is from an earlier round, and another fault than its own may have caused it.
+    pub fn has_inherited(&self, origin: Origin) -> bool {
+        origin.round + 1 < self.attempt.rounds.len() && !self.attempt.is_isolated()
+    }
+
     /// True if it counts as a round in which its faults were tried.
     pub fn is_evidence(&self) -> bool {
         self.has_fired && !self.is_incidental
     }
 
     pub fn faults(&self) -> Vec<Fault> {
-        self.round().faults.iter().map(|it| it.fault).collect()
+        self.round().kinds()
     }
 
     /// Returns each required claim that did not hold, with each of its anomalies; with `None` if its verdict is unknown.
@@ -103,7 +116,7 @@ impl Tried {
             .filter(|it| self.attempt.stage.claims[it.0].is_required);
         let all = required.flat_map(|(claim, judgement)| match judgement {
             Judgement::Violated(finds) => {
-                finds.iter().map(|it| (claim, Some(it.0.anomaly.clone()))).collect()
+                finds.iter().map(|seen| (claim, Some(seen.find.anomaly.clone()))).collect()
             }
             Judgement::Unknown(_) => vec![(claim, None)],
             _ => Vec::new(),
@@ -128,11 +141,46 @@ impl Attempt {
         self.rounds.last().expect("an attempt has a round")
     }
 
+    /// Returns the faults of all its rounds.
+    pub fn injections(&self) -> impl Iterator<Item = &Injection> {
+        self.rounds.iter().flat_map(|round| &round.faults)
+    }
+
+    /// True if no round before its last has a fault.
+    pub fn is_isolated(&self) -> bool {
+        self.injections().count() == self.round().faults.len()
+    }
+
+    /// Returns the trial of an earlier round alone, which lasts until its record is as old as it was at the violation.
+    pub fn of_origin(&self, Origin { round, age }: Origin) -> Attempt {
+        Attempt { rounds: vec![self.rounds[round].clone()], ..self.waiting(age) }
+    }
+
+    /// Returns the same trial, which then goes on for more than this time, since a periodic timer may have another phase.
+    pub fn waiting(&self, time: Duration) -> Attempt {
+        Attempt {
+            wait: Some(Span(Duration::from_secs(time.as_secs() * 3 / 2 + 1))),
+            ..self.clone()
+        }
+    }
+
+    pub fn plan(&self, is_hurried: bool) -> Plan {
+        let mut plan = plan_of(&self.stage, &self.rounds, is_hurried);
+        if let Some(wait) = self.wait.filter(|_| plan.run.end == End::Quiescent) {
+            let waited =
+                step(Some(WAITED), Trigger::After { step: END.to_owned(), wait }, Action::Note);
+            // A trial waits for a milestone, but not for a note.
+            plan.steps.extend([
+                waited,
+                step(None, when(EventName::Quiescent, Some(WAITED)), Action::Note),
+            ]);
+        }
+        plan
+    }
+
     /// Returns the results of the rounds that the trial got to, and at least one.
     pub fn run(&self, is_hurried: bool) -> Vec<Tried> {
-        let run = |attempt: &Attempt| {
-            run_observed(&Arc::new(plan_of(&attempt.stage, &self.rounds, is_hurried)), self.seed)
-        };
+        let run = |attempt: &Attempt| run_observed(&Arc::new(attempt.plan(is_hurried)), self.seed);
         let (trial, observations) = run(self);
         // A topic that the program needs only after a fault, as for dead letters, exists in production.
         match self.stage.with_topics(&trial, &observations.unknown_topics) {
@@ -186,17 +234,20 @@ impl Attempt {
         let each = (0..starts.len()).map(|index| {
             let is_last = index + 1 == starts.len();
             let rounds = if has_begun { self.rounds[..=index].to_vec() } else { vec![Round { faults: Vec::new(), load: Load::Trickle }] };
-            let attempt = Attempt { rounds, stage: Arc::clone(&self.stage), seed: self.seed };
+            let attempt = Attempt { rounds, stage: Arc::clone(&self.stage), seed: self.seed, wait: self.wait };
             let span = fired(&fault_id(index + 1, 0)).unwrap_or(starts[index])..*starts.get(index + 1).unwrap_or(&healed);
             let Range { start, end } = span;
             let own = &actions[actions.partition_point(|it| it.event < start)..actions.partition_point(|it| it.event < end)];
             let is_own = |it: &Violation| round_of(it) == index;
             let tolerated = attempt.tolerated();
-            let has_fired = (is_from_start && index == 0) || has_begun && (0..attempt.round().faults.len()).all(|it| fired(&fault_id(index + 1, it)).is_some());
+            let faults = attempt.round().faults.iter().enumerate();
+            let injected = faults.filter(|(position, _)| (is_from_start && index == 0) || fired(&fault_id(index + 1, *position)).is_some());
+            let injected = Vec::from_iter(injected.map(|(_, injection)| injection.fault));
+            let has_fired = has_begun && injected.len() == attempt.round().faults.len();
             let at = trial.history.events.get(starts[index].0 as usize).map(|it| it.at / 1_000_000_000);
             tracing::debug!(at, has_fired, faults = ?attempt.round().faults.iter().map(ToString::to_string).collect::<Vec<_>>(), "round");
             let questions: Vec<_> = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it)).collect();
-            let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, start: starts[index], is_last, tolerated };
+            let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, start: starts[index], earlier: &starts[..index], is_last, tolerated };
             Tried {
                 // Violations after a bug are its consequences.
                 judgements: if is_bug { Vec::new() } else { verdicts.judgements() },
@@ -205,6 +256,7 @@ impl Attempt {
                 later: self.rounds[index + usize::from(has_begun)..starts.len()].to_vec(),
                 has_begun,
                 has_fired,
+                injected,
                 is_incidental: false,
                 is_unsettled: is_last && fired(END).is_none(),
                 bug: (is_bug && is_last).then(|| Find::of_end(trial)).flatten(),

@@ -1,5 +1,7 @@
 //! The claims that each trial of a check has to meet, and their results.
 
+use std::time::Duration;
+
 pub(crate) use retrial_harness::report::Symptom;
 use retrial_harness::report::{Column, Status};
 use retrial_history::{Deviation, ProgramEvent, Question};
@@ -33,12 +35,29 @@ pub(crate) struct Claim {
     pub is_required: bool,
 }
 
+/// A violation in one round.
+#[derive(Clone)]
+pub(crate) struct Sighting {
+    pub find: Find,
+    pub advice: Option<String>,
+    pub origin: Origin,
+}
+
+/// The round in which the program got the record of a violation, which may be before the round that shows it.
+#[derive(Clone, Copy, Default, Debug)]
+pub(crate) struct Origin {
+    /// An index into the rounds of the trial.
+    pub round: usize,
+    /// The time from its start to the violation.
+    pub age: Duration,
+}
+
 /// The result of one claim in one trial.
 #[derive(Clone)]
 pub(crate) enum Judgement {
     Holds,
-    /// One find for each cause, with its remedy.
-    Violated(Vec<(Find, Option<String>)>),
+    /// One for each cause and origin.
+    Violated(Vec<Sighting>),
     /// It could not be decided, for this reason.
     Unknown(String),
     /// It holds if the answer to the round's questions is yes.

@@ -16,13 +16,14 @@
 //! | `planning`, `rounds` | generates rounds, and packs them into trials |
 //! | `attempt`, `verdicts`, `search` | runs one trial, and assigns its verdicts to its rounds; runs all of them |
 //! | `ledger` | keeps the result of every round |
-//! | `reduce` | makes a finding minimal, and measures its failure rate |
+//! | `blame`, `reduce` | the faults behind a finding; makes its trial minimal, and measures its failure rate |
 //! | `outcome`, `accept`, `coverage` | groups the results, and sets the known findings apart |
 //! | `report`, `matrix`, `topology`, `terminal` | builds the public `CheckReport`, and renders it as text |
 //! | `merge` | merges the reports of shards |
 
 mod accept;
 mod attempt;
+mod blame;
 mod claims;
 mod contracts;
 mod coverage;

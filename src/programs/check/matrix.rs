@@ -72,9 +72,10 @@ impl Outcome {
 
     fn cell(&self, faults: &Vec<Fault>, column: &Column) -> Cell {
         let is_here = |finding: &Finding| {
-            let Some(claim) = finding.claim else { return finding.under.contains(faults) };
+            let Some(claim) = finding.claim else { return finding.blame.under.contains(faults) };
             let mut own = finding.occurrences.iter().filter(|it| it.faults == *faults);
             self.tallies[claim].claim.of == column.of
+                && finding.blame.seen.contains(faults)
                 && own.any(|it| {
                     column
                         .output

@@ -11,7 +11,9 @@ use retrial_report::count;
 use crate::{
     coverage::OF_OTHER_SHARDS,
     matrix::IN_OTHER_SHARDS,
-    report::{BUDGET_SPENT, NO_KILL, NOT_KILLED, headline_suffix},
+    report::{
+        BUDGET_SPENT, NO_KILL, NOT_KILLED, UNDETERMINED, extent_of_violation, headline_suffix,
+    },
     space::Fault,
 };
 
@@ -67,13 +69,13 @@ pub fn merge(mut reports: Vec<(String, CheckReport)>) -> Result<CheckReport, Mer
             .findings
             .iter()
             .filter(|finding| finding.claim == Some(index) && finding.status == claim.status);
-        let under = distinct(own.flat_map(|finding| &finding.under));
+        let (under, seen_with) = blame(own.clone());
         let limit = if claim.symptom == Symptom::Duplicate && !is_killed { NOT_KILLED } else { "" };
         let accepted = if claim.severity == Some(Severity::Accepted) { " (accepted)" } else { "" };
         match claim.status {
             Status::Holds => claim.extent = format!("in {}{limit}", count(claim.held, "round")),
-            Status::Violated if !under.is_empty() => {
-                claim.extent = format!("under {}{accepted}", under.join(", "))
+            Status::Violated if own.count() > 0 => {
+                claim.extent = extent_of_violation(&under, &seen_with) + accepted
             }
             _ => {}
         }
@@ -187,15 +189,28 @@ fn is_same(one: &Finding, other: &Finding) -> bool {
     (&one.title, one.severity) == (&other.title, other.severity)
 }
 
+/// Returns the faults that any of these findings blames, and the others that they were seen with.
+fn blame<'f>(all: impl Iterator<Item = &'f Finding> + Clone) -> (Vec<String>, Vec<String>) {
+    let under = all.clone().flat_map(|finding| &finding.under);
+    let under = distinct(under.filter(|faults| *faults != UNDETERMINED));
+    let seen_with = all.flat_map(|finding| &finding.seen_with);
+    let seen_with = distinct(seen_with.filter(|faults| !under.contains(faults)));
+    (under, seen_with)
+}
+
 fn findings(all: &[CheckReport], claims: &[Claim]) -> Vec<Finding> {
     let own =
         all.iter().flat_map(|report| report.findings.iter().map(move |finding| (report, finding)));
     let merged = by_key(own, |(_, finding)| (&finding.title, finding.severity)).map(|same| {
-        let (report, first) = same[0];
+        // The example is a trial that has isolated its fault, if any shard has one.
+        let isolated = same.iter().find(|(_, finding)| finding.under != [UNDETERMINED]);
+        let (report, first) = *isolated.unwrap_or(&same[0]);
+        let (under, seen_with) = blame(same.iter().map(|(_, finding)| *finding));
         let name = first.claim.and_then(|index| report.claims.get(index)).map(|claim| &claim.name);
         Finding {
             claim: claims.iter().position(|claim| Some(&claim.name) == name),
-            under: distinct(same.iter().flat_map(|(_, finding)| &finding.under)),
+            under: if under.is_empty() { first.under.clone() } else { under },
+            seen_with,
             rounds: same.iter().map(|(_, finding)| finding.rounds).sum(),
             ..first.clone()
         }

@@ -11,13 +11,14 @@ use retrial_types::{SortedMap, SortedSet};
 
 use crate::accept::Occurrence;
 use crate::attempt::{Attempt, Tried};
-use crate::claims::{Claim, Judgement, Symptom, subject};
+use crate::blame::Blame;
+use crate::claims::{Claim, Judgement, Origin, Sighting, Symptom, subject};
 use crate::coverage::Coverage;
 use crate::options::Options;
 use crate::outputs::{Remark, Remarks};
 use crate::questions::Questions;
 use crate::reference::Reference;
-use crate::rounds::{Round, plan_of};
+use crate::rounds::Round;
 use crate::space::{Fault, add_condition};
 use crate::stage::Stage;
 use crate::topology::Flows;
@@ -90,10 +91,10 @@ pub struct Finding {
     pub(crate) rounds: usize,
     /// The causes in those rounds. An allowed finding stands for all causes of its symptom.
     pub(crate) causes: SortedSet<Cause>,
-    /// The faults of those rounds. A pair is listed only if neither of its faults suffices.
-    pub(crate) under: Vec<Vec<Fault>>,
+    pub(crate) blame: Blame,
     /// A trial that shows it in its last round.
     pub(crate) attempt: Attempt,
+    pub(crate) origin: Origin,
     /// The rounds that followed, in case the violation was put down to the wrong one.
     pub(crate) later: Vec<Round>,
     pub(crate) rate: Rate,
@@ -151,8 +152,8 @@ pub struct Outcome {
 impl Finding {
     /// Returns the plan of its trial, which expects only that the claim holds, on enough seeds to fail again.
     pub fn plan(&self) -> Plan {
-        let Attempt { stage, rounds, seed } = &self.attempt;
-        let mut plan = plan_of(stage, rounds, false);
+        let Attempt { stage, seed, .. } = &self.attempt;
+        let mut plan = self.attempt.plan(false);
         plan.expectations = Vec::from_iter(
             self.claim_in_trial.map(|index| stage.claims[index].expectation.clone()),
         );
@@ -317,12 +318,14 @@ impl Outcome {
                 Judgement::Unknown(reason) => {
                     self.add_finding(self.finding(tried, claim, None, Some(reason)))
                 }
-                Judgement::Violated(finds) => {
-                    for (position, (find, advice)) in finds.iter().enumerate() {
+                Judgement::Violated(sightings) => {
+                    let mut counted = SortedSet::new();
+                    for Sighting { find, advice, origin } in sightings {
                         let mut finding = self.finding(tried, claim, Some(find), advice.as_deref());
-                        if position > 0 && !self.is_by_cause(&finding) {
-                            finding.rounds = 0;
-                        }
+                        (finding.origin, finding.blame) =
+                            (*origin, Blame::of_violation(tried, *origin));
+                        finding.rounds *=
+                            usize::from(counted.insert(self.own_anomaly(&finding).cloned()));
                         self.add_finding(finding);
                     }
                 }
@@ -360,7 +363,9 @@ impl Outcome {
                 is_whole && claims.iter().any(|it| it.output().is_some() && claim.covers(it));
             // A stalled program duplicates nothing, so only the absence of loss shows that an output is intact.
             let is_evidence = tried.has_fired && (is_whole || claim.symptom == Symptom::Loss);
-            if !has_parts && (is_evidence || judgement.status() != Status::Holds) {
+            let is_inherited = matches!(judgement, Judgement::Violated(sightings)
+                if sightings.iter().all(|seen| tried.has_inherited(seen.origin)));
+            if !has_parts && !is_inherited && (is_evidence || judgement.status() != Status::Holds) {
                 let worst = results.worst.entry(claim.column()).or_insert(Status::NotChecked);
                 *worst = judgement.status().max(*worst);
             }
@@ -385,8 +390,9 @@ impl Outcome {
             advice: advice.map(str::to_owned),
             rounds: usize::from(!tried.is_incidental),
             causes: find.and_then(cause_of).into_iter().collect(),
-            under: vec![tried.faults()],
+            blame: Blame::of_round(tried),
             attempt: tried.attempt.clone(),
+            origin: Origin { round: tried.attempt.rounds.len() - 1, ..Origin::default() },
             later: tried.later.clone(),
             rate: Rate { failures: 1, trials: 1 },
             accepted: occurrence
@@ -397,23 +403,29 @@ impl Outcome {
         }
     }
 
-    /// Each cause that fails the check needs a fix and so a finding of its own. An allowed violation gets only one example,
-    /// if each would cost a further trial to reduce.
-    pub(crate) fn is_by_cause(&self, finding: &Finding) -> bool {
-        self.severity(finding) != Severity::Allowed || !finding.attempt.stage.plan.run.paced
+    /// Returns the anomaly of a finding, unless it stands for several causes.
+    ///
+    /// Each cause that fails the check needs a fix and so a finding of its own. An allowed violation gets only one example, if
+    /// each would cost a further trial to reduce. But any program repeats work after a crash, and none has to at an orderly stop.
+    pub(crate) fn own_anomaly<'f>(&self, finding: &'f Finding) -> Option<&'f Anomaly> {
+        finding.anomaly().filter(|anomaly| {
+            self.severity(finding) != Severity::Allowed
+                || !finding.attempt.stage.plan.run.paced
+                || matches!(anomaly, Anomaly::Violated(_, Cause::ReprocessedAfterHandover))
+        })
     }
 
     pub(crate) fn add_finding(&mut self, new: Finding) {
-        let is_by_cause = self.is_by_cause(&new);
-        let is_same = |it: &&mut Finding| {
-            (it.claim, it.status(), it.accepted) == (new.claim, new.status(), new.accepted)
-                && (!is_by_cause || it.anomaly() == new.anomaly())
+        let is_same = |known: &Finding| {
+            (known.claim, known.status(), known.accepted) == (new.claim, new.status(), new.accepted)
+                && self.own_anomaly(known) == self.own_anomaly(&new)
         };
-        if let Some(known) = self.findings.iter_mut().find(is_same) {
+        if let Some(index) = self.findings.iter().position(is_same) {
+            let known = &mut self.findings[index];
             known.rounds += new.rounds;
             known.causes.extend(new.causes);
             known.occurrences.extend(new.occurrences);
-            return new.under.into_iter().for_each(|it| add_condition(&mut known.under, it));
+            return known.blame.merge(new.blame);
         }
         self.findings.push(Finding { rounds: new.rounds.max(1), ..new });
         let mut findings = std::mem::take(&mut self.findings);

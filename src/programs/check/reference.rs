@@ -139,7 +139,7 @@ impl Reference {
             claim.is_required &=
                 claim.symptom != Symptom::Hang || result.met || stage.plan.run.paced;
         }
-        let attempt = Attempt { stage: Arc::new(stage), rounds, seed };
+        let attempt = Attempt { stage: Arc::new(stage), rounds, seed, wait: None };
         let mut tried = attempt.divide(&trial);
         if obstacle.is_none() && !tried.iter().any(Tried::fails) {
             obstacle =
@@ -202,7 +202,7 @@ fn withdraw_waiting(
         });
         if matches!(claim.symptom, Loss | Stall | Hang | Uncommitted) && !is_lasting {
             let listed = finds.iter().filter(|_| has_input && claim.is_required);
-            withdrawn.extend(listed.map(|(find, _)| (claim.title(Some(&find.anomaly)), HELD_BACK)));
+            withdrawn.extend(listed.map(|seen| (claim.title(Some(&seen.find.anomaly)), HELD_BACK)));
             *judgement = Judgement::Skipped;
         }
     }

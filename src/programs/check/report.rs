@@ -8,14 +8,19 @@ use retrial_scenario::to_toml;
 use retrial_types::SortedSet;
 
 use crate::accept;
+use crate::blame::Blame;
 use crate::claims::{Symptom, is_under_test};
 use crate::outcome::{Finding, Outcome, cause_of};
 use crate::outputs::Remark;
+use crate::reduce::MAX_BLAMED;
 use crate::space::{Fault, add_condition, condition};
 
 /// What limits the verdict on duplicates if no program was killed: the note on an output, and the end of a claim's extent.
 pub(crate) const NO_KILL: &str = "no duplicate, but SIGKILL was not tried";
 pub(crate) const NOT_KILLED: &str = ", none of them with SIGKILL";
+
+/// Stands for the faults of a finding until a trial has isolated one.
+pub(crate) const UNDETERMINED: &str = "an undetermined fault";
 
 /// What limits a pass if planned rounds are left.
 pub(crate) const BUDGET_SPENT: &str = ", when the budget was spent";
@@ -64,10 +69,24 @@ pub fn describe(plan: &Plan) -> String {
 }
 
 /// Returns the first few conditions, so that the summary fits on a screen. The findings list all.
-fn conditions(all: &[Vec<Fault>]) -> String {
+fn abridged(all: &[String]) -> String {
     let shown = if all.len() > 4 { 3 } else { all.len() };
-    let first = all[..shown].iter().map(|faults| condition(faults)).collect::<Vec<_>>().join(", ");
+    let first = all[..shown].join(", ");
     if shown < all.len() { format!("{first} and {} more", all.len() - shown) } else { first }
+}
+
+fn conditions(all: &[Vec<Fault>]) -> Vec<String> {
+    all.iter().map(|faults| condition(faults)).collect()
+}
+
+/// Returns the extent of a violated claim: `under SIGKILL; also seen with a pause`.
+pub(crate) fn extent_of_violation(under: &[String], seen_with: &[String]) -> String {
+    match (under, seen_with) {
+        ([], []) => format!("under {UNDETERMINED}"),
+        ([], _) => format!("under {UNDETERMINED}; seen with {}", abridged(seen_with)),
+        (_, []) => format!("under {}", abridged(under)),
+        _ => format!("under {}; also seen with {}", abridged(under), abridged(seen_with)),
+    }
 }
 
 impl Outcome {
@@ -78,7 +97,7 @@ impl Outcome {
 
     /// Returns the part of a finding's title that no later trial changes. If it stands for all causes, its example may change.
     pub fn stable_title(&self, finding: &Finding) -> String {
-        match finding.claim.zip(finding.anomaly()).filter(|_| !self.is_by_cause(finding)) {
+        match finding.claim.zip(finding.anomaly()).filter(|_| self.own_anomaly(finding).is_none()) {
             Some((index, anomaly)) => {
                 let claim = &self.tallies[index].claim;
                 format!("{} {}", claim.subject, claim.violation(anomaly))
@@ -268,7 +287,7 @@ impl Outcome {
     fn notes(&self) -> impl Iterator<Item = String> {
         let exits = self.exits.iter().map(|(of, faults)| {
             let under: Vec<_> = faults.iter().map(|it| vec![*it]).collect();
-            format!("{of}: a member exits with code 0 under {}, and only a supervisor that always restarts brings it back", conditions(&under))
+            format!("{of}: a member exits with code 0 under {}, and only a supervisor that always restarts brings it back", abridged(&conditions(&under)))
         });
         let is_whole =
             !self.is_cut_short && self.options.shard.count == 1 && self.options.only.is_empty();
@@ -311,11 +330,13 @@ impl Outcome {
             && ([status, self.status()] == [Status::NotChecked; 2] || !tally.asked.is_empty());
         let severity = self.findings_of(index).map(|it| self.severity(it)).max();
         let findings = || self.findings_of(index).filter(|finding| finding.status() == status);
-        let mut all: Vec<Vec<Fault>> = findings().flat_map(|it| it.under.clone()).collect();
-        all.extend(tally.asked.iter().filter(|_| status == Status::Unknown).cloned());
-        all.sort_by_key(|faults| (faults.len(), faults.clone()));
-        let mut under = Vec::new();
-        all.into_iter().for_each(|faults| add_condition(&mut under, faults));
+        let mut blame = Blame::default();
+        findings().for_each(|finding| blame.merge(finding.blame.clone()));
+        for faults in tally.asked.iter().filter(|_| status == Status::Unknown) {
+            add_condition(&mut blame.under, faults.clone());
+        }
+        blame.under.sort_by_key(|faults| (faults.len(), faults.clone()));
+        let under = conditions(&blame.under);
         let (usual, holds) = tally.claim.verbs();
         let seen =
             findings().filter_map(Finding::anomaly).map(|anomaly| tally.claim.violation(anomaly));
@@ -345,10 +366,10 @@ impl Outcome {
             }
             Status::Unknown => (
                 holds,
-                format!("in {}; unknown under {}", count(tally.held, "round"), conditions(&under)),
+                format!("in {}; unknown under {}", count(tally.held, "round"), abridged(&under)),
             ),
             Status::Violated | Status::Crashed => {
-                (violated, format!("under {}", conditions(&under)))
+                (violated, extent_of_violation(&under, &conditions(&blame.unproven())))
             }
         };
         report::Claim {
@@ -375,7 +396,11 @@ impl Outcome {
             severity: self.severity(finding),
             reason: finding.accepted.map(|it| self.options.accepted[it].reason.clone()),
             cause: find.and_then(cause_of).map(|cause| cause.to_string()),
-            under: finding.under.iter().map(|faults| condition(faults)).collect(),
+            under: match &finding.blame.under[..] {
+                [] => vec![UNDETERMINED.to_owned()],
+                under => conditions(under),
+            },
+            seen_with: conditions(&finding.blame.unproven()),
             rounds: finding.rounds,
             trigger: trigger(finding),
             seed: finding.attempt.seed,
@@ -433,12 +458,16 @@ fn advice(finding: &Finding) -> Option<String> {
 }
 
 /// Returns the faults of a finding's trial: `SIGKILL (billing after a commit); fails on 3 of 4 seeds`.
-fn trigger(Finding { attempt, rate, .. }: &Finding) -> String {
-    let round = attempt.round();
-    let mut text = if round.faults.is_empty() { condition(&[]) } else { round.describe() };
-    if attempt.rounds.len() > 1 {
-        text += &format!(", after {}", count(attempt.rounds.len() - 1, "other round"));
-    }
+fn trigger(Finding { attempt, origin, rate, .. }: &Finding) -> String {
+    let faults = Vec::from_iter(attempt.injections().map(ToString::to_string));
+    let text = match faults.len() {
+        0 => condition(&[]),
+        1..=MAX_BLAMED => faults.join(", and then "),
+        _ => {
+            let others = count(attempt.rounds.len() - 1, "other round");
+            format!("{}, among {others}", attempt.rounds[origin.round].describe())
+        }
+    };
     text + &format!("; fails on {} of {}", rate.failures, count(rate.trials as usize, "seed"))
 }
 
@@ -466,6 +495,7 @@ fn with_breach(report: CheckReport, of: &str, breach: &Breach) -> CheckReport {
         reason: None,
         cause: None,
         under: vec![under],
+        seen_with: Vec::new(),
         rounds: 1,
         trigger: "a serial run: one member, and one record at a time".into(),
         seed: report.seed,

@@ -10,7 +10,7 @@ use retrial_plan::{
 };
 
 use crate::faults::{HANDED_OVER, Injection, step, when};
-use crate::space::{Dimension, Fault, Length, Load};
+use crate::space::{Dimension, Fault, Length, Load, condition};
 use crate::stage::{MAX_LOAD, RECORDS, Stage, capacity};
 
 /// The restart delay of a program that may be in a crash loop. A shorter one would only cost more starts.
@@ -53,8 +53,24 @@ impl Round {
         self.faults.first().map(|it| it.fault)
     }
 
+    /// Returns its faults without their points.
+    pub fn kinds(&self) -> Vec<Fault> {
+        self.faults.iter().map(|injection| injection.fault).collect()
+    }
+
+    /// Returns the same round without one of its faults.
+    pub fn without(&self, index: usize) -> Round {
+        let mut faults = self.faults.clone();
+        faults.remove(index);
+        // That load is itself the backlog.
+        Round { faults, load: if self.load == Load::Whole { Load::Burst } else { self.load } }
+    }
+
     /// Returns its faults with their points, in order.
     pub fn describe(&self) -> String {
+        if self.faults.is_empty() {
+            return condition(&[]);
+        }
         Vec::from_iter(self.faults.iter().map(ToString::to_string)).join(", and then ")
     }
 

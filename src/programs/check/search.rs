@@ -192,14 +192,14 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         let (stage, no_job) = (&self.stage, earlier.len());
         self.update(|ledger| _ = ledger.suspected.insert(no_job, titles().collect()));
         let run = |&(job, (_, finding)): &(usize, &(String, &Finding))| {
-            let Attempt { mut rounds, seed, .. } = finding.attempt.clone();
+            let Attempt { mut rounds, seed, wait, .. } = finding.attempt.clone();
             rounds.retain(|round| {
                 round.faults.iter().all(|fault| fault.steps(stage, "", None).is_some())
             });
             for pack in attempts(stage, rounds, false) {
                 let size = if stage.plan.run.paced { pack.rounds.len() } else { 1 };
                 for rounds in pack.rounds.chunks(size) {
-                    let attempt = Attempt { rounds: rounds.to_vec(), seed, ..pack.clone() };
+                    let attempt = Attempt { rounds: rounds.to_vec(), seed, wait, ..pack.clone() };
                     self.trial(job, &attempt, None, |_| true);
                 }
             }
@@ -448,6 +448,11 @@ fn with_found_topics(stage: &Stage, rounds: &[Tried]) -> Arc<Stage> {
 }
 
 fn attempts(stage: &Arc<Stage>, rounds: Vec<Round>, is_first: bool) -> Vec<Attempt> {
-    let attempt = |rounds| Attempt { stage: Arc::clone(stage), rounds, seed: stage.plan.run.seed };
+    let attempt = |rounds| Attempt {
+        stage: Arc::clone(stage),
+        rounds,
+        seed: stage.plan.run.seed,
+        wait: None,
+    };
     packs(stage, rounds, is_first).into_iter().map(attempt).collect()
 }

@@ -281,12 +281,15 @@ pub(crate) fn condition(faults: &[Fault]) -> String {
     if faults.is_empty() { "no fault at all".to_owned() } else { faults.join(" and then ") }
 }
 
-/// Adds these faults to a list of conditions, unless a part of them is listed already.
+/// True if the first faults are among the second.
+pub(crate) fn is_part(part: &[Fault], whole: &[Fault]) -> bool {
+    part.len() <= whole.len() && part.iter().all(|fault| whole.contains(fault))
+}
+
+/// Adds these faults to a list of conditions, which keeps none that has another as a part.
 pub(crate) fn add_condition(conditions: &mut Vec<Vec<Fault>>, faults: Vec<Fault>) {
-    let suffices = |known: &Vec<Fault>| {
-        known.len() <= faults.len() && known.iter().all(|it| faults.contains(it))
-    };
-    if !conditions.iter().any(suffices) {
+    if !conditions.iter().any(|known| is_part(known, &faults)) {
+        conditions.retain(|known| !is_part(&faults, known));
         conditions.push(faults);
     }
 }

@@ -13,11 +13,14 @@ use retrial_trial::run_trial;
 use retrial_verdicts::{Trial, Verdict};
 
 use crate::accept::Occurrence;
-use crate::attempt::{Attempt, JUDGED};
+use crate::attempt::{Attempt, JUDGED, Tried};
+use crate::blame::Blame;
+use crate::claims::Origin;
 use crate::planning::singles;
 use crate::points::Point;
+use crate::reduce::reduce;
 use crate::reference::Reference;
-use crate::rounds::{packs, plan_of};
+use crate::rounds::{Round, packs, plan_of};
 use crate::stage::{Serial, Stage, base_plan, paced};
 use crate::verdicts::RoundVerdicts;
 use crate::{Fault, Options, Outcome, Progress, Semantics, check};
@@ -172,8 +175,8 @@ proptest! {
 /// Returns the trial of the first finding under SIGKILL.
 fn killed(plan: &Plan) -> (Arc<Stage>, Trial) {
     let outcome = checked(plan, &Options { pairs: 0, ..only(&[Fault::Kill]) });
-    let Attempt { stage, rounds, seed } = &outcome.findings[0].attempt;
-    (Arc::clone(stage), run_trial(&Arc::new(plan_of(stage, rounds, false)), None, *seed))
+    let attempt @ Attempt { stage, seed, .. } = &outcome.findings[0].attempt;
+    (Arc::clone(stage), run_trial(&Arc::new(attempt.plan(false)), None, *seed))
 }
 
 fn index_of(stage: &Stage, symptom: Symptom) -> usize {
@@ -189,6 +192,7 @@ fn statuses(stage: &Stage, trial: &Trial, tolerated: Option<Symptom>, start: u32
         is_own: &|_| true,
         questions: &[],
         start: EventId(start),
+        earlier: &[],
         is_last: true,
         tolerated,
     };
@@ -200,7 +204,10 @@ fn a_round_tolerates_no_duplicate_from_before_its_start() {
     let (stage, trial) = killed(&plan(COMMITS_LAST));
     let claim = index_of(&stage, Symptom::Duplicate);
     let status = |start| statuses(&stage, &trial, Some(Symptom::RepeatedInput), start)[claim];
-    assert_eq!([0, u32::MAX].map(status), [Status::NotChecked, Status::Violated]);
+    assert_eq!(
+        [0, trial.history.events.len() as u32 - 1].map(status),
+        [Status::NotChecked, Status::Violated]
+    );
 }
 
 #[test]
@@ -415,6 +422,54 @@ fn a_finding_that_stands_for_several_causes_names_the_others() {
     outcome.add_finding(other);
     let text = text(&outcome);
     assert!(text.contains(". Causes in other rounds: retry-duplicate.\n"), "{text}");
+}
+
+#[test]
+fn duplicates_at_an_orderly_stop_are_a_finding_apart_from_those_at_a_crash() {
+    let options = Options { pairs: 0, ..only(&[Fault::Kill, Fault::Terminate]) };
+    let causes = |group: &str| {
+        let findings = checked(&plan(group), &options).report(false).findings.into_iter();
+        let duplicates = findings.filter(|finding| finding.symptom == Some(Symptom::Duplicate));
+        Vec::from_iter(duplicates.map(|finding| finding.cause.unwrap()))
+    };
+    assert_eq!(causes(COMMITS_LAST), ["reprocessed-after-restart"]);
+    let never_commits = COMMITS_LAST.replace(r#", "commit""#, "");
+    assert_eq!(causes(&never_commits), ["reprocessed-after-restart", "reprocessed-after-handover"]);
+}
+
+fn first_round(plan: &Plan, fault: Fault) -> (Arc<Stage>, Vec<Round>) {
+    let Reference { stage, points, .. } =
+        Reference::of(plan, &options(), Serial::Brief, &mut |_| {}).unwrap();
+    let first = singles(&stage, &points).into_iter().find(|round| round.fault() == Some(fault));
+    (stage, vec![first.unwrap()])
+}
+
+#[test]
+fn a_fault_that_follows_another_is_not_blamed_for_what_its_round_shows() {
+    let (stage, mut rounds) = first_round(&plan(COMMITS_LAST), Fault::LeaderMove);
+    rounds.extend(first_round(&plan(COMMITS_LAST), Fault::Kill).1);
+    let attempt = Attempt { stage, rounds, seed: 1, wait: None };
+    // Only real programs have several rounds in a trial.
+    let last = Attempt { rounds: attempt.rounds[1..].to_vec(), ..attempt.clone() };
+    let tried = Tried { attempt, ..last.run(false).remove(0) };
+    let blame = |round| Blame::of_violation(&tried, Origin { round, ..Origin::default() });
+    let (inherited, own) = (blame(0), blame(1));
+    assert!(own.under.is_empty() && own.unproven() == [[Fault::Kill]]);
+    assert!(inherited.under.is_empty() && inherited.seen.is_empty());
+    assert_eq!(inherited.suspects[0].round().kinds(), [Fault::LeaderMove]);
+}
+
+#[test]
+fn a_fault_is_not_blamed_if_the_violation_stays_without_it() {
+    let skips = format!("{COMMITS_LAST}\napp.fails-on = ['orders-0@3']\napp.on-error = 'skip'");
+    let (stage, rounds) = first_round(&plan(&skips), Fault::LeaderMove);
+    // As if the reference had missed it.
+    let mut outcome = Outcome::empty(&stage.plan, &options());
+    outcome.add(&Attempt { stage, rounds, seed: 1, wait: None }.run(false)[0]);
+    assert_eq!(outcome.findings[0].blame.under, [[Fault::LeaderMove]]);
+    outcome.findings[0] = reduce(&outcome.findings[0], &outcome, Attempt::run);
+    let text = text(&outcome);
+    assert!(text.contains("under   no fault at all") && !text.contains("a leader"), "{text}");
 }
 
 #[test]

@@ -3,17 +3,18 @@
 //! The guarantees have decided them. A violation or a question goes to the round in which it arose, and an unknown verdict to
 //! the last. The result of a claim in a round is the worst of what it gets. Causes only group the violations.
 
-use std::cell::OnceCell;
+use std::{cell::OnceCell, time::Duration};
 
 use retrial_history::{Deviation, EventId, PROGRAM_FAILED, Question};
 use retrial_model::Model;
 use retrial_plan::Expectation;
 use retrial_report::advice;
 use retrial_search::Find;
+use retrial_types::SortedMap;
 use retrial_verdicts::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 
 use crate::claims::Symptom::{self, *};
-use crate::claims::{Claim, Judgement, deviation, violations};
+use crate::claims::{Claim, Judgement, Origin, Sighting, deviation, violations};
 use crate::stage::Stage;
 
 /// A crash loop also stops the work that a program has stored for later, so the history cannot tell that from a loss.
@@ -24,7 +25,6 @@ const CRASH_LOOP: &str = "committed records lack an output while the program is 
 const TWO_READERS: &str = "records lack an output, and one of two groups that read them has \
     stopped at a bad record. The other may have lost them. Let both get past that record, or \
     leave out this fault with --skip";
-const STATE_REMEDY: &str = "Compare the state with the duplicates and losses of the same trial.";
 
 /// The verdicts of a trial, as far as they concern one of its rounds.
 pub(crate) struct RoundVerdicts<'r, 't> {
@@ -37,6 +37,8 @@ pub(crate) struct RoundVerdicts<'r, 't> {
     pub is_own: &'r dyn Fn(&Violation) -> bool,
     pub questions: &'r [Question],
     pub start: EventId,
+    /// The starts of the rounds before it.
+    pub earlier: &'r [EventId],
     /// Only the last can have stopped the programs, because each other one has ended quiescent.
     pub is_last: bool,
     /// What takes the place of a stall or a duplicate, from the start on.
@@ -127,21 +129,45 @@ impl<'t> RoundVerdicts<'_, 't> {
         }
     }
 
-    /// Returns one find for each cause of these violations, unless another claim reports them.
-    fn violated(&self, claim: &Claim, mut found: Vec<&Violation>) -> Judgement {
+    /// Returns one sighting for each cause and origin of these violations, unless another claim reports them.
+    fn violated(&self, claim: &Claim, found: Vec<&Violation>) -> Judgement {
         let Expectation::Guarantee { guarantee, of, .. } = &claim.expectation else {
             unreachable!("only a guarantee has violations")
         };
         if self.is_downstream(claim) {
             return Judgement::Skipped;
         }
-        found.sort_by_key(|violation| violation.cause);
-        found.dedup_by_key(|violation| violation.cause);
-        let trial = self.trial;
-        let finds = found.into_iter().map(|violation| {
-            (Find::of_violation(trial, *guarantee, of, violation), advice(trial, violation))
-        });
-        Judgement::Violated(finds.collect())
+        let mut kinds = SortedMap::new();
+        for violation in found {
+            let origin = self.origin(claim, violation);
+            let kind = (violation.cause, origin.round);
+            kinds.entry(kind).or_insert_with(|| Sighting {
+                find: Find::of_violation(self.trial, *guarantee, of, violation),
+                advice: advice(self.trial, violation),
+                origin,
+            });
+        }
+        Judgement::Violated(kinds.into_iter().map(|(_, sighting)| sighting).collect())
+    }
+
+    /// Returns the round in which the program got the record of a violation, or else this one.
+    fn origin(&self, claim: &Claim, violation: &Violation) -> Origin {
+        let first = match claim.symptom {
+            // The last write to a total may be old, and says nothing about what is missing from it.
+            _ if deviation(self.trial, violation).is_some() => None,
+            Duplicate | Reorder => violation.timeline.first().or(violation.why.first()),
+            Loss | WrongValue => violation.timeline.first(),
+            _ => None,
+        };
+        let earlier = first.filter(|first| first.event < self.start);
+        let earlier =
+            earlier.and_then(|first| self.earlier.iter().rposition(|start| *start <= first.event));
+        let history = &self.trial.history;
+        let start = history.event(earlier.map_or(self.start, |round| self.earlier[round]));
+        let mut events = violation.why.iter().map(|evidence| history.event(evidence.event));
+        let end = events.rfind(|event| event.kind.final_event().is_none()).unwrap_or(start);
+        let age = Duration::from_nanos(end.at.saturating_sub(start.at));
+        Origin { round: earlier.unwrap_or(self.earlier.len()), age }
     }
 
     /// Returns the verdict on which a claim rests. A stall is lag together with missing work, since a program may keep its
@@ -168,7 +194,8 @@ impl<'t> RoundVerdicts<'_, 't> {
             Some(Verdict::Unknown { is_open: false, .. }) => Judgement::Vacuous(reason()),
             _ if result.state_differs => {
                 let find = Find::of_state(self.trial, &claim.of, &result.actual);
-                Judgement::Violated(vec![(find, Some(STATE_REMEDY.to_owned()))])
+                let origin = Origin { round: self.earlier.len(), age: Duration::ZERO };
+                Judgement::Violated(vec![Sighting { find, advice: None, origin }])
             }
             _ if self.is_last && (claim.is_required || !claim.is_rare()) => {
                 Judgement::Unknown(reason())

@@ -163,6 +163,7 @@ export const FindingView = ({ index, row, column, event }) => {
       <${Fact} name="Accepted">${finding.reason}<//>
       <${Fact} name=${finding.status === "unknown" ? "Why" : "Remedy"}>${finding.advice && html`<b>${finding.advice}</b>`}<//>
       <${Fact} name="Seen under">${finding.under.join(", ")}; in ${count(finding.rounds, "round")}<//>
+      <${Fact} name="Not tried alone">${finding.seen_with?.join(", ")}<//>
       <${Fact} name="Chosen cell">${cell && html`<${FromCell} ...${{ index, row, column }} />`}<//>
       <${Fact} name="This trial">${finding.trigger}<//>
       <${Fact} name="Replay">${finding.command && html`<${Command} command=${finding.command} />`}<//>
