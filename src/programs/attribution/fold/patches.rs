@@ -15,11 +15,11 @@ use crate::{
         alternatives::{copy_in, is_copy},
         expected,
         ids::InputIndex,
-        items::{Fields, Item, MASKED, columns, payload, without_indices},
+        items::{Item, columns, payload, without_indices},
         ledger::{Assumption, Write, last_name},
         repeats::is_multiple,
         spec::Destination,
-        template::{ANY, Template, contrast, differences, is_null, number},
+        template::{ANY, Fields, MASKED, Template, contrast, differences, is_null, number},
     },
     propose::{FAILURES, hint, is_failure, mask_line, shuffled_lists},
 };

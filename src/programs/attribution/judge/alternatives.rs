@@ -10,9 +10,9 @@ use retrial_plan::{Alternative, longest_match};
 
 use crate::judge::{
     ids::Slots,
-    items::{Fields, Item, MASKED, columns, fields, without_indices},
+    items::{Item, columns, fields, without_indices},
     ledger::Input,
-    template::{Known, is_null, read_value},
+    template::{Fields, Known, MASKED, is_null, read_value},
 };
 
 type Columns<'f> = BTreeMap<String, Vec<&'f str>>;

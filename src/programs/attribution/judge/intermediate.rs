@@ -5,11 +5,11 @@ use retrial_plan::longest_match;
 use crate::judge::{
     expected,
     ids::Slots,
-    items::{Fields, Item},
+    items::Item,
     ledger::Input,
     serial::Class,
     spec::Destination,
-    template::{Known, differences, instantiate, read_value},
+    template::{Fields, Known, differences, instantiate, read_value},
 };
 
 impl Destination {

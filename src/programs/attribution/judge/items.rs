@@ -4,20 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{Content, Field, Medium};
+use retrial_history::{Content, Field, Medium, Output};
 use retrial_plan::matches_pattern;
 
 use crate::judge::{
     ids::{InputIndex, has_digit, is_unmistakable, words},
-    ledger::Write,
+    template::{Fields, MASKED},
     texts,
 };
-
-/// A tree, as the value of each leaf by its path: `value.items[2].sku`.
-pub(crate) type Fields = BTreeMap<String, String>;
-
-/// The placeholder of a masked value.
-pub(crate) const MASKED: &str = "{*}";
 
 /// The beginning of an entry of a mask that hides the order of a list.
 pub(crate) const ORDER_OF: &str = "order of ";
@@ -83,19 +77,19 @@ impl Layout {
         Layout { is_whole: true, ..Layout::default() }
     }
 
-    /// Takes the constants and the types from the writes of serial runs.
+    /// Takes the constants and the types from those outputs of serial runs that have items.
     pub fn new<'w>(
         mask: Vec<String>,
         is_whole: bool,
-        writes: impl Iterator<Item = &'w Write>,
+        outputs: impl Iterator<Item = &'w Output>,
     ) -> Self {
         let mut layout = Layout { mask, is_whole, is_permanent: true, ..Layout::default() };
         let (mut values, mut count) = (BTreeMap::<_, Vec<_>>::new(), 0);
-        for write in writes.filter(|write| write.has_items()) {
+        for output in outputs {
             count += 1;
-            layout.is_permanent &= write.output.medium != Medium::Expiring;
-            layout.add_types(&write.output.content);
-            for field in write.output.content.fields.iter().filter(|field| field.is_incidental) {
+            layout.is_permanent &= output.medium != Medium::Expiring;
+            layout.add_types(&output.content);
+            for field in output.content.fields.iter().filter(|field| field.is_incidental) {
                 values.entry(&field.name).or_default().push(&field.value);
             }
         }

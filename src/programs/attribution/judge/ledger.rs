@@ -210,15 +210,17 @@ impl Write {
             && texts.all(|text| written.iter().any(|own| own.value.contains(text)))
     }
 
-    pub fn has_items(&self) -> bool {
-        matches!(self.output.change, Change::Append | Change::Set(_)) || self.is_bare_removal()
+    /// Returns its output, if something exists because of it.
+    pub fn with_items(&self) -> Option<&Output> {
+        let adds = matches!(self.output.change, Change::Append | Change::Set(_));
+        (adds || self.is_bare_removal()).then_some(&*self.output)
     }
 
     /// Returns what exists because of it.
     pub fn items(&self, ids: &Ids, layout: &Layout) -> Vec<Item> {
         let items = self
-            .has_items()
-            .then(|| layout.items(&self.output.content, &|field| ids.find_in(field)));
+            .with_items()
+            .map(|output| layout.items(&output.content, &|field| ids.find_in(field)));
         let mut items = items.unwrap_or_default();
         let expires = layout.is_permanent
             && self.output.medium == Medium::Expiring

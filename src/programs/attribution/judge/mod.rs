@@ -55,12 +55,12 @@ use crate::judge::{
     alternatives::has_content,
     declared::{Declared, Problem, is_empty_batch, is_removal, only_column},
     ids::{InputIndex, Slots},
-    items::{Fields, Item, Layout, MASKED, apply_mask, lists, without_indices},
+    items::{Item, Layout, apply_mask, lists, without_indices},
     ledger::{Ledger, Origin, Write},
     repeats::{is_multiple, repeated},
     serial::Class,
     spec::{Destination, Expected, Spec},
-    template::{Known, differences},
+    template::{Fields, Known, MASKED, differences},
 };
 
 /// What a write means.

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::{
     ids::InputIndex,
-    items::{Fields, Item},
+    items::Item,
     ledger::Input,
     serial::Class,
     spec::{Destination, Expected},
-    template::{SERIAL, differences, has_placeholder, increment, number},
+    template::{Fields, SERIAL, differences, has_placeholder, increment, number},
 };
 
 /// The most sums of shares that are tried for one number.

@@ -12,9 +12,10 @@ use retrial_plan::{ContractPlan, Plan};
 use crate::{
     judge::{
         ids::{Ids, InputIndex, has_digit, is_time, is_unmistakable, words},
-        items::{Fields, Item, Layout},
+        items::{Item, Layout},
         ledger::{DELETED, Input, Ledger, Origin, Write, entry_key, unmirrored},
         retries::{Retried, retries},
+        template::Fields,
     },
     recording::{Fact, Recording},
 };

@@ -21,10 +21,10 @@ use retrial_plan::{
 use crate::judge::{
     declared::Declared,
     ids::{InputIndex, has_digit, is_time},
-    items::{Fields, Item, Layout, MASKED, is_masked, without_indices},
+    items::{Item, Layout, is_masked, without_indices},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
-    template::{self, Known, contrast, differences, quoted},
+    template::{self, Fields, Known, MASKED, contrast, differences, quoted},
 };
 
 /// The most differences that are listed.
@@ -572,7 +572,8 @@ impl Destination {
         let asked = contract.ask.iter().find(|(written, _)| is_named(written) && !is_required);
         let templates = Vec::from_iter(templates);
         let listed = || templates.iter().flat_map(|cause| cause.content.keys());
-        let mut layout = Layout::new(mask, contract.by_final_value.iter().any(is_named), writes());
+        let is_whole = contract.by_final_value.iter().any(is_named);
+        let mut layout = Layout::new(mask, is_whole, writes().filter_map(Write::with_items));
         layout.constants.retain(|name, _| listed().all(|listed| listed != name));
         layout.lists =
             Some(listed().filter_map(|name| Some(name.split_once('[')?.0.to_owned())).collect());

@@ -1,12 +1,17 @@
 //! Compares the fields of an output with the content that a contract gives it.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use indexmap::IndexMap;
 use retrial_plan::{longest_match, matches_parts, matches_pattern, shortened};
 
-use crate::judge::{
-    ids::{Slots, is_unmistakable},
-    items::{Fields, MASKED},
-};
+use crate::judge::ids::{Slots, is_unmistakable};
+
+/// A tree, as the value of each leaf by its path: `value.items[2].sku`.
+pub(crate) type Fields = BTreeMap<String, String>;
+
+/// The placeholder of a masked value.
+pub(crate) const MASKED: &str = "{*}";
 
 /// The `content` of an output in a contract.
 pub(crate) type Template = IndexMap<String, String>;
@@ -220,7 +225,7 @@ pub(crate) fn instantiate(template: &Template, input: &Slots) -> Fields {
 /// Returns the names of the fields that differ from what is expected. Both are as [`read`] or [`instantiate`] returns them,
 /// or unmasked.
 pub(crate) fn differences<'f>(actual: &'f Fields, expected: &'f Fields) -> Vec<&'f String> {
-    let names: std::collections::BTreeSet<_> = actual.keys().chain(expected.keys()).collect();
+    let names: BTreeSet<_> = actual.keys().chain(expected.keys()).collect();
     let differs = |name: &&String| match (actual.get(*name), expected.get(*name)) {
         (Some(actual), Some(expected)) => {
             read_value(expected, name, actual, Known { input: Some(&Slots::new()), previous: None })

@@ -8,10 +8,10 @@ use retrial_plan::ContractPlan;
 use super::mask_line;
 use crate::judge::{
     ids::has_digit,
-    items::{MASKED, is_masked, without_indices},
+    items::{is_masked, without_indices},
     retries::retries,
     serial::SerialRun,
-    template::map_words,
+    template::{MASKED, map_words},
 };
 
 /// The length from which a word with a digit may be generated: that of a Unix time.

@@ -11,10 +11,10 @@ use super::{
 };
 use crate::judge::{
     ids::{InputIndex, has_digit, is_time, is_unmistakable},
-    items::{Fields, Layout, MASKED, ORDER_OF, columns, is_masked, without_indices},
+    items::{Layout, ORDER_OF, columns, is_masked, without_indices},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun},
-    template::{Known, generalise, is_null, map_words, read, skeleton, words},
+    template::{Fields, Known, MASKED, generalise, is_null, map_words, read, skeleton, words},
 };
 
 const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing. Put {uuid} or {id} into a field of the records that reaches it";
@@ -108,7 +108,7 @@ impl Runs<'_> {
 
     fn layout(&self, mask: Vec<String>, is_whole: bool) -> Layout {
         let writes = self.runs.iter().flat_map(|run| run.ledger.writes_to(self.name));
-        let mut layout = Layout::new(mask, is_whole, writes);
+        let mut layout = Layout::new(mask, is_whole, writes.filter_map(Write::with_items));
         layout.constants.retain(|name, (value, _)| {
             !is_own_header(name, value) && self.runs[0].ledger.ids.find(value).is_empty()
         });

@@ -7,12 +7,12 @@ use retrial_plan::CausedOutput;
 use super::hints::is_secret;
 use crate::judge::{
     ids::{Slots, has_digit},
-    items::{Fields, MASKED, without_indices},
+    items::without_indices,
     serial::{Class, Observed, SerialRun},
     spec::SerialOutput,
     template::{
-        Known, MAX_VALUE_BYTES, SERIAL, Template, fill, has_placeholder, increment, is_null,
-        map_words, number, read, skeleton, words,
+        Fields, Known, MASKED, MAX_VALUE_BYTES, SERIAL, Template, fill, has_placeholder, increment,
+        is_null, map_words, number, read, skeleton, words,
     },
 };
 

@@ -6,10 +6,9 @@ use retrial_plan::CausedOutput;
 
 use crate::judge::{
     ids::{self, InputIndex, is_time},
-    items::MASKED,
     ledger::last_name,
     spec::SerialOutput,
-    template::{map_words, skeleton, words},
+    template::{MASKED, map_words, skeleton, words},
 };
 
 /// The length from which two generated words are not equal by chance.

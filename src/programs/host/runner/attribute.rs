@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use retrial_attribution::{Attribution, Derived, FinalLogs, Observation, Recording};
+use retrial_attribution::{Attribution, Derived, FinalLogs, Observation};
 use retrial_env::{Instant, Lock};
 use retrial_history::{Deviation, Event, History, Recorder, Watcher};
-use retrial_model::Model;
 use retrial_plan::Plan;
 
-use super::{planted::planted_ids, serial::Specs};
+use super::{corpus::final_logs, planted::planted_ids, serial::Specs};
 
 pub(super) struct Attributor {
     attribution: Lock<Attribution>,
@@ -86,21 +85,4 @@ impl Watcher for Attributor {
             .into_iter()
             .for_each(|it| _ = self.recorder.record(event.at, &it.node, it.cause, it.event));
     }
-}
-
-pub(super) fn final_logs(history: &History) -> FinalLogs {
-    let (setup, model) = (&history.setup, &Model::of(history));
-    let required = setup.groups.keys().flat_map(|name| {
-        let main = setup.main_group(name);
-        retrial_guarantees::required_records(model, name).map(move |record| (main, record))
-    });
-    FinalLogs::new(history, |record| model.stored.surviving_copies(record), required)
-}
-
-pub(super) fn recording(history: &History, plan: &Plan) -> Recording {
-    let transactions = Model::of(history).transactions;
-    Recording::of(history, plan, |record| {
-        let transaction = transactions.of_record(record)?;
-        transactions.may_be_aborted(record).then_some(transaction.begun)
-    })
 }

@@ -1,18 +1,36 @@
-//! Saves what the judge reads of each trial, if `RETRIAL_RECORD` names a directory. `benches/corpus/record.py` packs the files.
+//! Takes from a trial what the judge reads, and saves it if `RETRIAL_RECORD` names a directory.
+//! `benches/corpus/record.py` packs the files.
 
 #![allow(clippy::disallowed_methods, reason = "no trial depends on these files")]
 
 use std::{env, fs, path::Path};
 
+use retrial_attribution::{FinalLogs, Recording};
+use retrial_history::History;
+use retrial_model::Model;
 use retrial_plan::{Expectation, Plan};
 use retrial_verdicts::{Trial, Verdict};
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{
-    attribute::{final_logs, recording},
-    planted::planted_ids,
-};
+use super::planted::planted_ids;
+
+pub(super) fn final_logs(history: &History) -> FinalLogs {
+    let (setup, model) = (&history.setup, &Model::of(history));
+    let required = setup.groups.keys().flat_map(|name| {
+        let main = setup.main_group(name);
+        retrial_guarantees::required_records(model, name).map(move |record| (main, record))
+    });
+    FinalLogs::new(history, |record| model.stored.surviving_copies(record), required)
+}
+
+pub(super) fn recording(history: &History, plan: &Plan) -> Recording {
+    let transactions = Model::of(history).transactions;
+    Recording::of(history, plan, |record| {
+        let transaction = transactions.of_record(record)?;
+        transactions.may_be_aborted(record).then_some(transaction.begun)
+    })
+}
 
 /// Returns the name of the file, which depends only on its content.
 fn save(kind: &str, content: impl FnOnce() -> Value) -> Option<String> {

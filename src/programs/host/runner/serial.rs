@@ -22,7 +22,11 @@ use retrial_processes::StartCaches;
 use retrial_schemas::Schemas;
 use retrial_verdicts::{Trial, TrialEnd};
 
-use super::{attribute::recording, corpus, memo::Memo, planted::planted_ids};
+use super::{
+    corpus::{self, recording},
+    memo::Memo,
+    planted::planted_ids,
+};
 use retrial_trial::plugin::Schedule;
 
 /// By group or caller.
