@@ -163,6 +163,49 @@ fn a_restarted_producer_resumes_from_the_store_and_its_resend_is_a_duplicate() {
 }
 
 #[test]
+fn two_records_cannot_share_a_number() {
+    let sim = billing().producer_code("shop", |mut producer| async move {
+        producer.send(0, None, "a book").await?;
+        producer.send(0, None, "a lamp").await
+    });
+    assert_fails(sim.expect(EffectExactlyOnce, "billing"), &["record 0 was sent before"]);
+}
+
+#[test]
+fn a_predicate_reads_the_store_and_no_verdict_on_an_unknown_name() {
+    let counts = billing().member_code("billing", |mut member| async move {
+        loop {
+            for record in member.poll().await? {
+                member.put("total", member.get("total").unwrap_or_default() + "I");
+                member.processed(&record);
+            }
+        }
+    });
+    let counts = counts.expect_that("it counts four", |run| run.get("total") == Some("IIII"));
+    counts.check(0..2);
+    assert_fails(counts.set("producers.shop.records", 5), &["it counts four"]);
+    let misspelt = thread::spawn(|| billing().run(0).verdict(ProcessedAtLeastOnce, "biling"));
+    assert!(misspelt.join().unwrap_err().downcast::<String>().unwrap().contains("[\"billing\"]"));
+}
+
+#[test]
+fn a_trial_ends_although_each_idle_poll_is_cancelled() {
+    let sim = billing().set("run.limit", "30s").member_code("billing", |mut member| async move {
+        loop {
+            let timeout = member.sleep(SECOND / 2);
+            let records = tokio::select! {
+                biased;
+                records = member.poll() => records?,
+                () = timeout => continue,
+            };
+            records.iter().for_each(|record| member.processed(record));
+            member.commit().await?;
+        }
+    });
+    sim.expect(ProcessedExactlyOnce, "billing").check(0..2);
+}
+
+#[test]
 fn a_campaign_fails_like_any_check() {
     let panic =
         thread::spawn(|| retrial::check_campaign("acks1-failover", 0..10)).join().unwrap_err();

@@ -12,13 +12,15 @@ use retrial_scenario::{Scenario, to_toml};
 use retrial_search::{Anomaly, Find, Hunt, SearchSpace, Shard, Shrunk, Summary, campaign};
 use retrial_search::{shrink, shrink_steps, unexpected};
 use retrial_trial::{Job, sweep};
-use retrial_verdicts::Trial;
+use retrial_verdicts::{Trial, Verdict};
 
 use super::environment::{self, Test, threads};
 use super::{run::Run, sim::Sim};
 
 /// The number of seeds whose plans are in memory at once.
 const BATCH: usize = 512;
+
+const NO_HIT: &str = "Inject it while records are in progress, or use `chaos` without a window.";
 
 const NOT_DETERMINISTIC: &str = "\
 help: code in a trial must not depend on anything outside of it. Use
@@ -50,8 +52,20 @@ impl Sim {
         let (scenario, seeds) = (self.scenario(), environment::seeds(seeds));
         let tallies = jobs(&scenario, 0).map(|job| Tally::new(job.plan, job.variant));
         let tallies = Lock::new(Vec::from_iter(tallies));
-        let count = |variant: usize, trial: &Trial| tallies.lock()[variant].add(trial);
+        let is_hit = Lock::new(scenario.plan.expectations.is_empty() || !self.has_faults());
+        let count = |variant: usize, trial: &Trial| {
+            tallies.lock()[variant].add(trial);
+            *is_hit.lock() |= trial.expectation_results.iter().any(|result| {
+                !matches!(&result.verdict, Some(Verdict::Holds { under, .. }) if under.survived.is_empty())
+            });
+        };
         let stats = check(seeds, &|_| Cow::Borrowed(self), Some(&scenario), &count);
+        if !is_hit.into_inner() {
+            let test = std::thread::current().name().unwrap_or(self.name()).to_owned();
+            // Unlike `eprintln!`, this is shown although the test passes.
+            let _ =
+                writeln!(std::io::stderr(), "warning: in {test}, no fault hit any work. {NO_HIT}");
+        }
         for tally in tallies.into_inner() {
             for (rate, met, is_enough) in tally.rates() {
                 assert!(is_enough, "{}: {rate}: {met}", self.name());
@@ -70,6 +84,7 @@ impl Sim {
     }
 
     fn false_predicates(&self, trial: &Trial) -> impl Iterator<Item = Find> {
+        // A panic has printed its message, and makes the predicate false.
         let false_ones = self.predicates.iter().filter(|(_, predicate)| {
             !catch_unwind(AssertUnwindSafe(|| predicate(&Run(trial.clone())))).unwrap_or(false)
         });

@@ -1,7 +1,7 @@
 //! The result of one trial.
 
 use retrial_history::Event;
-use retrial_plan::Guarantee;
+use retrial_plan::{Guarantee, Subject};
 use retrial_report::{Charset, Layout, Report, timeline, trial_page};
 use retrial_verdicts::{Checker, Trial, Verdict};
 
@@ -19,7 +19,8 @@ impl Run {
         self.0.digest()
     }
 
-    /// True if it ran to its end, fired all steps, and met the expectations of its plan. That leaves out predicates.
+    /// True if it ran to its end, fired all steps, and met each [`expect`](crate::Sim::expect). It does not evaluate those of
+    /// [`expect_that`](crate::Sim::expect_that).
     pub fn is_as_expected(&self) -> bool {
         retrial_report::as_expected(&self.0)
     }
@@ -29,8 +30,33 @@ impl Run {
         &self.0.history.events
     }
 
+    /// Returns what your code has last [`put`](crate::Node::put) under a key.
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.0.store.get(key).map(String::as_str)
+    }
+
     /// Checks a guarantee of a group, a topic or a producer, whether or not it was expected.
+    ///
+    /// # Panics
+    /// If the plan has nothing of that name to which the guarantee applies.
+    #[track_caller]
     pub fn verdict(&self, guarantee: Guarantee, of: &str) -> Verdict {
+        let plan = &self.0.plan;
+        let names = guarantee.subjects().iter().flat_map(|subject| match subject {
+            Subject::Topic => Vec::from_iter(plan.topics.keys().map(|topic| topic.as_str())),
+            Subject::Producer => plan.producers.keys().map(String::as_str).collect(),
+            Subject::Group => plan.groups.keys().map(String::as_str).collect(),
+            Subject::Reader => plan.readers.keys().map(String::as_str).collect(),
+            Subject::Caller => plan.callers.keys().map(String::as_str).collect(),
+            Subject::Input => plan.inputs.keys().map(String::as_str).collect(),
+            Subject::Cluster => vec!["cluster"],
+            _ => Vec::new(),
+        });
+        let names = Vec::from_iter(names);
+        assert!(
+            names.contains(&of),
+            "{guarantee} does not apply to `{of}`: expected one of {names:?}"
+        );
         Checker::of(&self.0.history).check(guarantee, of)
     }
 

@@ -130,9 +130,9 @@ impl Sim {
             [] if of == "cluster" => of.to_owned(),
             [table] => format!("{table}.{}", json!(of)),
             [] => panic!("`{of}` is neither \"cluster\" nor a topic, producer or group so far"),
-            [table, ..] => {
-                panic!("`{of}` is ambiguous: use set(\"{table}.{of}.config.{setting}\", ..)")
-            }
+            ref several => panic!(
+                "`{of}` is ambiguous: use set(\"TABLE.{of}.config.{setting}\", ..), with one of {several:?}"
+            ),
         };
         self.set(&format!("{table}.config.{setting}"), value)
     }
@@ -157,7 +157,7 @@ impl Sim {
         self.with_code::<Member>(group, Box::new(move |member| Box::pin(main(member))))
     }
 
-    /// Like [`member_code`](Self::member_code), for a producer. Your code then decides what it sends.
+    /// Like [`member_code`](Self::member_code), for a producer. Your code then decides what it sends, and how many records.
     ///
     /// ```
     /// # use retrial::{Guarantee, Producer, Sim};
@@ -208,13 +208,27 @@ impl Sim {
         ))
     }
 
-    /// Expects that a predicate is true of every trial.
+    /// Expects that a predicate is true of every trial: of its [events](Run::events), or of the final [store](Run::get).
     ///
     /// ```
-    /// # use retrial::Sim;
-    /// let sim = Sim::new(1).topic("orders", 1).producer("shop", "orders", 10);
-    /// let is_early = |event: &retrial::history::Event| event.at < 60_000_000_000;
-    /// sim.expect_that("it ends within a minute", move |run| run.events().iter().all(is_early)).check(0..5);
+    /// # use retrial::{Member, Sim};
+    /// async fn billing(mut member: Member) -> retrial::Result {
+    ///     loop {
+    ///         for record in member.poll().await? {
+    ///             member.put(record.id(), "paid");
+    ///             member.processed(&record);
+    ///         }
+    ///     }
+    /// }
+    ///
+    /// Sim::new(1)
+    ///     .topic("orders", 1)
+    ///     .producer("shop", "orders", 10)
+    ///     .group("billing", "orders", 1)
+    ///     .config("billing", "auto.offset.reset", "earliest")
+    ///     .member_code("billing", billing)
+    ///     .expect_that("all are paid", |run| (0..10).all(|order| run.get(&format!("shop#{order}")) == Some("paid")))
+    ///     .check(0..2);
     /// ```
     pub fn expect_that(
         mut self,
@@ -238,6 +252,10 @@ impl Sim {
             }
             _ => Run(trial),
         }
+    }
+
+    pub(super) fn has_faults(&self) -> bool {
+        !(self.chaos.is_empty() && self.faults.is_empty())
     }
 
     fn tables(&self) -> toml::Table {

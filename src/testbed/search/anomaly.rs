@@ -143,7 +143,7 @@ impl Find {
         }
         let text = expectations(trial, &Layout::new(Layout::DEFAULT_WIDTH, Charset::Unicode));
         let text = anstream::adapter::strip_str(&text).to_string();
-        let find = Find::new(trial, Anomaly::Unmet, "the file expects something else", &[]);
+        let find = Find::new(trial, Anomaly::Unmet, "the scenario expects something else", &[]);
         Some(Find { timeline: text.lines().map(str::to_owned).collect(), ..find })
     }
 

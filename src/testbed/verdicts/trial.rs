@@ -1,6 +1,6 @@
 //! Defines the result of a finished trial.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use retrial_history::History;
 use retrial_plan::Plan;
@@ -32,6 +32,8 @@ pub struct Trial {
     pub reached: SortedSet<CoverageGoal>,
     /// True if the host randomised the addresses of its real programs, so that its seed may not repeat it exactly.
     pub has_random_addresses: bool,
+    /// What the user's own code has left in its store.
+    pub store: BTreeMap<String, String>,
     pub end: TrialEnd,
 }
 

@@ -101,6 +101,7 @@ pub(crate) fn trial(plan: Plan, lines: &str) -> Trial {
         coverage_points: Default::default(),
         reached: Default::default(),
         has_random_addresses: false,
+        store: Default::default(),
         end: TrialEnd::Finished,
         history,
     }

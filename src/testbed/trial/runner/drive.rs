@@ -2,7 +2,7 @@
 
 mod rounds;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::LocalBoxFuture;
 use retrial_env::Instant;
@@ -50,6 +50,8 @@ pub struct Driven {
     pub(super) kept: Vec<Message>,
     /// The part of the model that was folded during the trial, if it ran to its end.
     pub(super) timelines: Option<Timelines>,
+    /// See [`Trial::store`](retrial_verdicts::Trial::store).
+    pub(super) store: BTreeMap<String, String>,
     /// Why the trial ended before its last phase.
     pub(super) aborted: Option<TrialEnd>,
 }
@@ -220,6 +222,7 @@ impl<'h> Driver<'h> {
             kept: self.world.take_messages(),
             unfired: self.nemesis.unfired(),
             timelines: Some(self.progress.take_timelines()),
+            store: self.progress.user.store.lock().clone(),
             aborted,
         }
     }

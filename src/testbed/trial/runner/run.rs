@@ -160,6 +160,7 @@ pub fn simulate<'a>(
         coverage_points: coverage,
         reached,
         has_random_addresses: false,
+        store: driven.store,
     };
     (trial, named(&driven.kept))
 }

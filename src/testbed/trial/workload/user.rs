@@ -56,14 +56,36 @@ pub type Main<Client> = Box<dyn Fn(Client) -> BoxFuture<'static, Result> + Send 
 /// What all user code of one trial shares.
 #[derive(Default)]
 pub(crate) struct Shared {
-    store: Lock<BTreeMap<String, String>>,
-    /// How often each record of each producer has been sent.
-    attempts: Lock<BTreeMap<(Arc<str>, u64), u32>>,
+    pub store: Lock<BTreeMap<String, String>>,
+    /// By producer and number.
+    sent: Lock<BTreeMap<(Arc<str>, u64), Sent>>,
     /// Each [`Record`] has a reference.
     records: Arc<()>,
 }
 
+struct Sent {
+    key: Option<Bytes>,
+    value: Bytes,
+    attempts: u32,
+}
+
 impl Shared {
+    /// Counts a send of a record, and returns the number of that attempt.
+    fn attempt(&self, id: (Arc<str>, u64), key: &Option<Bytes>, value: &Bytes) -> u32 {
+        let (number, mut all) = (id.1, self.sent.lock());
+        let sent =
+            all.entry(id).or_insert(Sent { key: key.clone(), value: value.clone(), attempts: 0 });
+        sent.attempts += 1;
+        let (attempt, is_same) = (sent.attempts, (&sent.key, &sent.value) == (key, value));
+        drop(all);
+        // The checkers would take it for a duplicate, so the work on one of them could hide the loss of the other.
+        assert!(
+            is_same,
+            "record {number} was sent before with another key or value: give each record its own number"
+        );
+        attempt
+    }
+
     /// True if some task still has a record, and so may yet process it.
     pub fn has_records(&self) -> bool {
         Arc::strong_count(&self.records) > 1
@@ -124,7 +146,8 @@ impl Node {
 
     /// Says that the work for a record is done. The delivery guarantees count these calls.
     ///
-    /// It is atomic with a [`put`](Self::put) just before it, as in one database transaction. A crash may follow at once.
+    /// No crash comes between a [`put`](Self::put) and this call unless you await something in between, so the two act like one
+    /// database transaction. A crash may come right after it, so put first.
     pub fn processed(&self, record: &Record) {
         let PolledRecord { partition, offset, id, polled } = record.polled.clone();
         let group = Arc::clone(&record.group);
@@ -221,6 +244,8 @@ pub struct Member {
     is_stopping: bool,
     /// True if the last poll returned records.
     is_busy: bool,
+    /// True during a poll, and after one that was cancelled.
+    is_polling: bool,
 }
 
 impl Member {
@@ -240,16 +265,23 @@ impl Member {
             consumer: Arc::new(Mutex::new(consumer)),
             is_stopping: false,
             is_busy: false,
+            is_polling: false,
         })
     }
 
     /// Returns the next records, or none after a second. Rebalances and automatic commits happen within this call.
+    /// It may be cancelled, as by `select!`.
     ///
     /// # Errors
     /// Returns [`Error::Stopped`] if the process was asked to shut down. You may then still commit, but not poll.
     pub async fn poll(&mut self) -> Result<Vec<Record>> {
         self.node.check_stop(&self.app.control, &mut self.is_stopping)?;
+        // A cancelled poll shows as well as an empty one that the code is done with its last records.
+        if std::mem::replace(&mut self.is_polling, true) && std::mem::take(&mut self.is_busy) {
+            self.app.record_poll(Vec::new());
+        }
         let fetched = self.consumer.lock().await.poll(POLL_TIMEOUT).await;
+        self.is_polling = false;
         let records = fetched.map(|fetched| {
             let delivered =
                 fetched.iter().map(|(partition, record)| self.app.delivery(partition, record));
@@ -303,6 +335,10 @@ impl Producer {
     ///
     /// # Errors
     /// Returns [`Error::Stopped`] if the process was asked to shut down. Only [`flush`](Self::flush) reports failed deliveries.
+    /// A record counts as acknowledged once a later `send` or `flush` has seen its outcome.
+    ///
+    /// # Panics
+    /// If the number was used for another key or value, even before a crash.
     pub async fn send(
         &mut self,
         number: u64,
@@ -315,12 +351,9 @@ impl Producer {
             self.node.returned(sending.begin()).await?;
         }
         let producer = Arc::clone(&self.app.name);
-        let attempt = {
-            let mut attempts = self.node.shared.attempts.lock();
-            *attempts.entry((producer.clone(), number)).and_modify(|count| *count += 1).or_insert(1)
-        };
-        let key = key.map(|key| Bytes::from(key.to_owned()));
-        let record = ProducerRecord::new(self.app.topic.clone(), key, Some(value.into()));
+        let (key, value) = (key.map(|key| Bytes::from(key.to_owned())), value.into());
+        let attempt = self.node.shared.attempt((producer.clone(), number), &key, &value);
+        let record = ProducerRecord::new(self.app.topic.clone(), key, Some(value));
         sending.record_known_outcomes();
         sending.send(RecordId { producer, number, attempt }, None, record).await;
         self.node.returned(Ok(())).await
