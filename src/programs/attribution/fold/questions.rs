@@ -12,10 +12,10 @@ use retrial_plan::{ContractPlan, Untested};
 use crate::{
     judge::{
         Judge,
+        doubtful::Doubt,
         ids::InputIndex,
         ledger::{Assumption, Origin, Write},
         spec::Destination,
-        unexpected::Doubt,
     },
     recording::FinalLogs,
 };

@@ -9,10 +9,11 @@ use crate::{
     fold::questions::{Questions, waiver_line, waiver_question},
     judge::{
         declared::{Declared, is_removal},
+        doubtful::{Doubt, doubtful},
         ledger::Origin,
         spec::Destination,
         totals::{Excuse, Finding, Sent, Totals},
-        unexpected::{Doubt, Remains},
+        unexpected::Remains,
         variables::dangling,
     },
     propose,
@@ -60,7 +61,7 @@ impl Subject {
     pub(super) fn conclude(&mut self, logs: &FinalLogs, sent: &Sent) {
         let judge = &self.judge();
         let remains = Remains { judge, of: &self.name, logs };
-        let mut doubtful = remains.doubtful(|topic| self.reads.contains(topic));
+        let mut doubtful = doubtful(&remains, |topic| self.reads.contains(topic));
         // Every program logs its errors, and looks things up again after one. But only a destination of the serial run is in
         // the contract, where its owner has read what it is taken for.
         doubtful.retain(|(write, _)| {

@@ -29,10 +29,12 @@
 //! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
+//! | `doubtful` | those of them that only their owner can decide |
 
 pub mod alternatives;
 pub mod bad_records;
 pub mod declared;
+pub mod doubtful;
 pub mod ids;
 pub mod intermediate;
 pub mod items;

@@ -453,6 +453,12 @@ impl Spec {
         effect > self.alternative()
     }
 
+    /// Returns [`Self::alternative`], and the hand-written entries that complete an input like it.
+    pub(crate) fn alternatives(&self) -> impl Iterator<Item = usize> {
+        let declared = self.declared.iter().enumerate().filter(|(_, entry)| entry.is_alternative);
+        declared.map(|(effect, _)| effect).chain([self.alternative()])
+    }
+
     /// Returns the effect that completes an input in place of all others.
     pub(crate) fn alternative(&self) -> usize {
         self.declared.len() + self.effects.len() - 1

@@ -13,6 +13,7 @@ use crate::{
     judge::{
         Judge,
         declared::is_empty_batch,
+        doubtful::Doubt,
         ids::InputIndex,
         items::{Item, columns, payload},
         ledger::{DELETED, Write},
@@ -23,7 +24,7 @@ use crate::{
             Fields, Known, MASKED, contrast, differences, increment, number, quoted, read_value,
             words,
         },
-        unexpected::{Doubt, Leftover, Remains, surplus},
+        unexpected::{Leftover, Remains, surplus},
     },
     recording::FinalLogs,
 };

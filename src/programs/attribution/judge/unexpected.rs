@@ -7,17 +7,14 @@
 use std::{cell::LazyCell, collections::BTreeSet};
 
 use retrial_history::{Deviation, Medium, Standing};
-use retrial_plan::Untested;
 
 use crate::{
     judge::{
         Judge,
         alternatives::copy_in,
-        bad_records,
         ids::{InputIndex, words},
         items::{Item, payload},
         ledger::{DELETED, Write},
-        order,
         repeats::repeated,
         serial::Class,
         spec::Destination,
@@ -39,42 +36,6 @@ pub(crate) enum Leftover {
     /// Its record does not owe its usual outputs.
     Unspecified,
     Unexpected,
-}
-
-/// Why a write is unexpected unless its owner has intended it.
-#[derive(Clone, Copy)]
-pub(crate) enum Doubt {
-    /// It counts for nothing.
-    Further,
-    /// See [`bad_records`].
-    OfBadRecord,
-    /// See [`order::after_alternative`].
-    AfterAlternative,
-    /// See [`order::reversed`].
-    Reversed,
-}
-
-impl Doubt {
-    /// Returns the name under which a contract waives it at an output.
-    pub fn waiver(self, output: &str) -> String {
-        let further = Untested::Unexpected(output);
-        match self {
-            Doubt::Further => further.to_string(),
-            Doubt::OfBadRecord => format!("{further} for bad records"),
-            Doubt::AfterAlternative => format!("{further} after an alternative"),
-            Doubt::Reversed => format!("order of writes to {output}"),
-        }
-    }
-
-    /// True if the contract waives it at an output, or all further writes there.
-    pub fn is_waived(self, judge: &Judge<'_>, output: &str) -> bool {
-        let contract = &judge.spec.setup.contract;
-        // `waive."*"` does not reach into an output that is required.
-        contract.waiver(output).is_some()
-            || [self, Doubt::Further]
-                .iter()
-                .any(|own| contract.waive.contains_key(&own.waiver(output)))
-    }
 }
 
 /// The writes of a group or a caller that have remained.
@@ -138,8 +99,9 @@ impl<'r> Remains<'r> {
                 })
                 || repeated(&ledger.inputs, |work| judge.class(work), destination, item).is_some();
             if !destination.effects(&class).all(has) {
-                let is_lost =
-                    self.is_owed(&class) && !ledger.is_waived(work) && !has(spec.alternative());
+                let is_lost = self.is_owed(&class)
+                    && !ledger.is_waived(work)
+                    && !spec.alternatives().any(has);
                 return match difference.filter(|fields| !fields.is_empty()) {
                     Some(fields) if is_lost && !is_permitted => {
                         Leftover::Wrong(fields.into_keys().collect())
@@ -219,25 +181,8 @@ impl<'r> Remains<'r> {
             })
     }
 
-    /// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.
-    pub fn doubtful(&self, reads: impl Fn(&str) -> bool) -> Vec<(&'r Write, Doubt)> {
-        let kinds = [
-            (self.further(reads), Doubt::Further),
-            (bad_records::unaccounted(self), Doubt::OfBadRecord),
-            (order::after_alternative(self), Doubt::AfterAlternative),
-            (order::reversed(self), Doubt::Reversed),
-        ];
-        let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
-        for (writes, doubt) in kinds {
-            let open = writes.into_iter().filter(|write| {
-                !doubt.is_waived(self.judge, &write.output.destination) && seen.insert(write.event)
-            });
-            all.extend(open.map(|write| (write, doubt)));
-        }
-        all
-    }
-
-    fn further(&self, reads: impl Fn(&str) -> bool) -> Vec<&'r Write> {
+    /// Returns the writes that count for nothing, and that no verdict covers. `reads` has the group's own topics.
+    pub fn further(&self, reads: impl Fn(&str) -> bool) -> Vec<&'r Write> {
         let spec = self.judge.spec;
         let compared = spec.destinations.values().filter(|own| own.entries.is_none());
         let leftovers = compared.flat_map(|destination| {

@@ -264,10 +264,7 @@ impl<'t> Tally<'t> {
     }
 
     fn conclude(&self, verdict: &mut Verdict) {
-        let declared =
-            self.spec.declared.iter().enumerate().filter(|(_, entry)| entry.is_alternative);
-        let alternatives =
-            Vec::from_iter(declared.map(|(effect, _)| effect).chain([self.spec.alternative()]));
+        let alternatives = Vec::from_iter(self.spec.alternatives());
         for (input, owed) in &self.expected {
             let is_due = !self.waived.contains(input) && !self.originals.contains_key(input);
             let Some(owed) = owed.filter(|owed| is_due && !owed.is_empty()) else { continue };

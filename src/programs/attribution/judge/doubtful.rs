@@ -1,0 +1,64 @@
+//! Collects the writes about which only their owner can decide, and leaves out those that the contract waives.
+
+use std::collections::BTreeSet;
+
+use retrial_plan::Untested;
+
+use crate::judge::{Judge, bad_records, ledger::Write, order, unexpected::Remains};
+
+/// Why a write is unexpected unless its owner has intended it.
+#[derive(Clone, Copy)]
+pub(crate) enum Doubt {
+    /// It counts for nothing.
+    Further,
+    /// See [`bad_records`].
+    OfBadRecord,
+    /// See [`order::after_alternative`].
+    AfterAlternative,
+    /// See [`order::reversed`].
+    Reversed,
+}
+
+impl Doubt {
+    /// Returns the name under which a contract waives it at an output.
+    pub fn waiver(self, output: &str) -> String {
+        let further = Untested::Unexpected(output);
+        match self {
+            Doubt::Further => further.to_string(),
+            Doubt::OfBadRecord => format!("{further} for bad records"),
+            Doubt::AfterAlternative => format!("{further} after an alternative"),
+            Doubt::Reversed => format!("order of writes to {output}"),
+        }
+    }
+
+    /// True if the contract waives it at an output, or all further writes there.
+    pub fn is_waived(self, judge: &Judge<'_>, output: &str) -> bool {
+        let contract = &judge.spec.setup.contract;
+        // `waive."*"` does not reach into an output that is required.
+        contract.waiver(output).is_some()
+            || [self, Doubt::Further]
+                .iter()
+                .any(|own| contract.waive.contains_key(&own.waiver(output)))
+    }
+}
+
+/// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.
+pub(crate) fn doubtful<'r>(
+    remains: &Remains<'r>,
+    reads: impl Fn(&str) -> bool,
+) -> Vec<(&'r Write, Doubt)> {
+    let kinds = [
+        (remains.further(reads), Doubt::Further),
+        (bad_records::unaccounted(remains), Doubt::OfBadRecord),
+        (order::after_alternative(remains), Doubt::AfterAlternative),
+        (order::reversed(remains), Doubt::Reversed),
+    ];
+    let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+    for (writes, doubt) in kinds {
+        let open = writes.into_iter().filter(|write| {
+            !doubt.is_waived(remains.judge, &write.output.destination) && seen.insert(write.event)
+        });
+        all.extend(open.map(|write| (write, doubt)));
+    }
+    all
+}
