@@ -20,7 +20,7 @@ use retrial_plan::{
 
 use crate::judge::{
     declared::Declared,
-    ids::{InputIndex, has_digit, is_time},
+    ids::{Ids, InputIndex, has_digit, is_time},
     items::{Item, Layout, is_masked, without_indices},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
@@ -39,6 +39,8 @@ pub struct Spec {
     pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
     /// The destinations from which the serial run removes all that it writes, such as an inbox or a table of locks.
     pub(crate) emptied: BTreeMap<Arc<str>, Destination>,
+    /// The destinations that it writes only before its first input.
+    at_start: BTreeMap<Arc<str>, Destination>,
     /// The layout of any other destination. Its fields have the types that they have in the inputs and outputs of the serial run.
     pub(crate) undescribed: Layout,
     pub(crate) reads: BTreeSet<Arc<str>>,
@@ -176,6 +178,13 @@ impl Spec {
                         spec.destinations.insert(output.clone(), destination);
                     } else if !destination.has_background {
                         spec.emptied.insert(output.clone(), destination);
+                    } else if !setup
+                        .contract
+                        .background
+                        .iter()
+                        .any(|own| matches_masked(own, output))
+                    {
+                        spec.at_start.insert(output.clone(), destination);
                     }
                     standing
                 }
@@ -434,6 +443,14 @@ impl Spec {
     /// True if a write adds an entry where the serial run leaves none.
     pub(crate) fn must_remove(&self, write: &Write) -> bool {
         self.emptied.contains_key(&write.output.destination) && write.is_lasting()
+    }
+
+    /// True if a write goes where the serial run writes only at its start, and is none that a restart would repeat.
+    pub(crate) fn is_new_after_start(&self, write: &Write, ids: &Ids) -> bool {
+        self.at_start.get(&write.output.destination).is_some_and(|destination| {
+            let items = write.items(ids, &destination.layout);
+            items.iter().any(|item| destination.is_new_background(item))
+        })
     }
 
     /// Returns the required effects that such an input owes.

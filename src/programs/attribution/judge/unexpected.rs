@@ -289,7 +289,12 @@ impl<'r> Remains<'r> {
                 || reached.is_some_and(|all| !write.is_lasting() && all.contains(name))
         };
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
-            [] => !is_put_aside && (standing.is_none() || spec.must_remove(write)),
+            [] if is_put_aside => false,
+            [] => {
+                standing.is_none()
+                    || spec.must_remove(write)
+                    || spec.is_new_after_start(write, &ledger.ids)
+            }
             works => works.iter().any(|work| !is_covered(item, *work)),
         };
         !matches!(standing, Some(Standing::NotJudged(_)))

@@ -266,6 +266,24 @@ fn what_a_correct_program_leaves_after_a_fault_is_expected() {
 }
 
 #[test]
+fn a_write_at_the_start_excuses_only_its_like() {
+    let (plan, start) = (plan(""), "POST command=register pid=7;");
+    let row: Program = |record, _| write("table/#", RIGHT, record);
+    let run = |order: &[u64], clock| {
+        let history = history(&plan, &(start.to_owned() + &steps(row, order, clock)));
+        SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
+    };
+    let mut runs = [run(ALL, 100), run(&[1, 3, 0, 2], 200)];
+    let proposal = propose(&plan, "billing", &planted(&plan), &mut runs, || run(ALL, 300));
+    let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));
+    for (later, is_asked) in [("command=register pid=8", false), ("command=cancel~all", true)] {
+        let events =
+            fold(&plan, Some(&spec), &format!("{start} {} POST {later}", steps(row, ALL, 0)));
+        assert_eq!(events.iter().any(|event| matches!(event, ProgramEvent::Asked(_))), is_asked);
+    }
+}
+
+#[test]
 fn a_removal_a_further_entry_and_a_doubled_value_need_a_reason() {
     let compacted: Program = |record, _| write("topic~bills/#", RIGHT, record);
     assert!(!passes(&judge(compacted, ALL, "topic~bills/3")));

@@ -71,7 +71,7 @@ fn pick<T>(index: Index, all: impl Iterator<Item = T>) -> Option<T> {
     (!all.is_empty()).then(|| all.swap_remove(index.index(all.len())))
 }
 
-/// True for the two kinds of write that are not compared, although no line of a contract says so: the dead letter of a malformed
+/// True for the two kinds of write that are not compared whole, although no line of a contract says so: the dead letter of a malformed
 /// or rejected record, and a write to a destination that the serial run has written only before its first record.
 fn is_known_gap(program: &Recorded, trial: &Trial, written: &Output) -> bool {
     let serial = &program.runs[0].observations;
