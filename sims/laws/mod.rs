@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::{LazyLock, Mutex};
 
-use retrial_history::{ClientEvent, Event, EventKind, History, ProgramEvent, Retention};
+use retrial_history::{
+    ClientEvent, Event, EventKind, GroupChange, History, ProgramEvent, Retention,
+};
 use retrial_plan::{Guarantee, Subject};
 use retrial_report::{Origin, write_trace};
 use retrial_scenario::Scenario;
@@ -139,11 +141,15 @@ fn word(verdict: &Verdict) -> &'static str {
     }
 }
 
-/// Splits the events of the applications at the time of the further steps.
+/// Splits the work of the applications, and each start of a consumer in a partition, at the time of the further steps.
 fn work(trial: &Trial) -> [Vec<&EventKind>; 2] {
     use ProgramEvent::{Processed, SendEnded, Sent};
     let is_work = |event: &&Event| {
         matches!(event.kind.program(), Some(Sent { .. } | SendEnded { .. } | Processed { .. }))
+            || matches!(
+                event.kind,
+                EventKind::Group { change: GroupChange::ShareLoaded { .. }, .. }
+            )
             || (event.node.starts_with("billing")
                 && matches!(event.kind.client(), Some(ClientEvent::PositionSet { .. })))
     };

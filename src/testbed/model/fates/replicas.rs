@@ -37,6 +37,27 @@ impl<'a> Batches<'a> {
     }
 }
 
+/// Returns the leader whose log a follower continues at this event of its own.
+fn source_of<'t>(timeline: &'t PartitionTimeline, event: &Event) -> Option<&'t NodeName> {
+    let leaders = timeline.leaders.during(..event.id).iter();
+    leaders
+        .filter_map(|(_, elected)| elected.leader.as_ref())
+        .rfind(|leader| **leader != event.node)
+}
+
+/// Returns the first offset that a follower passes when it continues at `to`.
+///
+/// If the leader's log starts there, that is every offset. The leader no longer has the epochs by which the follower would find
+/// a divergence, so the follower deletes its own records without truncating them, and its log becomes the leader's.
+fn first_skipped(timeline: &PartitionTimeline, event: &Event, to: Offset) -> Offset {
+    let source = source_of(timeline, event).and_then(|leader| timeline.logs.get(leader));
+    if source.is_some_and(|log| log.start.at(event.id) >= Some(&to)) {
+        return Offset(0);
+    }
+    let ends = timeline.logs.get(&event.node).map(|log| log.end.during(..event.id));
+    ends.and_then(<[_]>::last).map_or(Offset(0), |(_, end)| *end)
+}
+
 pub(super) struct Replicas<'m, 'a> {
     pub timeline: &'m PartitionTimeline,
     /// The transaction markers, by producer and offset.
@@ -71,8 +92,7 @@ impl<'m, 'a> Replicas<'m, 'a> {
             if let LogChange::Replicated { base_offset: to, .. }
             | LogChange::Restarted { offset: to } = *change
             {
-                let ends = timeline.logs.get(&event.node).map(|log| log.end.during(..event.id));
-                let from = ends.and_then(<[_]>::last).map_or(Offset(0), |(_, end)| *end);
+                let from = first_skipped(timeline, event, to);
                 skips.extend((from < to).then_some((from..to, event)));
             }
             writes.extend(change.batch().map(|batch| (batch, event)));
@@ -111,10 +131,8 @@ impl<'m, 'a> Replicas<'m, 'a> {
             // A follower that skips what its leader has deleted or compacted continues that leader's log all the same.
             (_, Some((_, skip))) if write.is_none_or(|(_, written)| written < skip.id) => {
                 let before = EventId(skip.id.0 - 1);
-                let leaders = self.timeline.leaders.until(before).iter();
-                let mut sources = leaders.filter_map(|(_, elected)| elected.leader.as_ref());
-                let source = sources.rfind(|leader| *leader != node);
-                source.is_some_and(|leader| self.holds(leader, (offset, append), before))
+                source_of(self.timeline, skip)
+                    .is_some_and(|leader| self.holds(leader, (offset, append), before))
             }
             // An epoch has one leader, so it identifies a batch, unless that leader lost power and reused the offset.
             (Some((epoch, written)), _) => {
