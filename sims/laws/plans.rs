@@ -18,7 +18,7 @@ pub fn generate(seed: u64) -> Generated {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let (brokers, partitions) = (rng.random_range(1..=2), rng.random_range(1..=2));
     let consumer = *[Group, Group, Group, TwoMembers, ShareGroup, Reader].choose(&mut rng).unwrap();
-    let mut generator = Generator { rng, brokers, partitions, consumer };
+    let mut generator = Generator { rng, brokers, partitions, consumer, starts_late: false };
     let mut scenario = generator.cluster() + &generator.producers() + &generator.group();
     for _ in 0..generator.rng.random_range(2..=4) {
         scenario += &generator.fault();
@@ -52,6 +52,8 @@ struct Generator {
     rng: ChaCha8Rng,
     brokers: u32,
     partitions: u32,
+    /// True if the group is still empty during most faults.
+    starts_late: bool,
 }
 
 impl Generator {
@@ -141,10 +143,18 @@ impl Generator {
             "app.loop = ['poll', 'process', 'commit']; config.enable.auto.commit = false",
             "app.loop = ['poll', 'process']; config.auto.commit.interval.ms = 1000",
         ]);
-        let effect = self.pick(&["", "", "app.effect = 'produce'; producer.topic = 'invoices'"]);
+        let effect = self.pick(&[
+            "",
+            "",
+            "app.effect = 'produce'; producer.topic = 'invoices'",
+            "app.effect = 'produce'; producer.topic = 'invoices'; producer.config.batch.size = 0; \
+             producer.config.enable.idempotence = false",
+            "app.fails-on = ['orders-0@2', 'orders-0@9']; app.on-error = 'skip'",
+        ]);
         let reset = self.pick(&["earliest", "earliest", "earliest", "latest"]);
         let isolation = self.pick(&["read_committed", "read_uncommitted"]);
         let start = self.pick(&["0s", "0s", "0s", "900ms", "3500ms"]);
+        self.starts_late = start == "3500ms";
         let common =
             format!("start = '{start}'\napp.process = '90ms'\nconfig.metadata.max.age.ms = 8000");
         let settings =
@@ -174,7 +184,7 @@ impl Generator {
     fn fault(&mut self) -> String {
         let at = self.rng.random_range(1000..4000);
         let until = at + self.rng.random_range(300..4000);
-        match self.rng.random_range(0..9) {
+        match self.rng.random_range(0..10) {
             0..=1 => outage(at, until, "crash", self.member()),
             // Held requests are overtaken by later ones, and held responses cause duplicates.
             2..=4 => {
@@ -188,6 +198,10 @@ impl Generator {
             }
             5..=6 => outage(at, until, "power-loss", "b1"),
             7 => step(at, "add-partitions", "topic = 'orders'; partitions = 3"),
+            8 if self.starts_late && self.consumer == Group => {
+                step(at / 2, "reset-offsets", "group = 'billing'; to = 'end'")
+                    + &step(3000, "delete-records", "partition = 'orders-0'; before = 'end'")
+            }
             _ => step(at, "delete-records", "partition = 'orders-0'; before = 'end'"),
         }
     }

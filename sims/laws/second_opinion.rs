@@ -206,16 +206,7 @@ impl Trace {
         event: i64,
         received: Option<i64>,
     ) -> bool {
-        let mut starts = self.all("position-set").filter(|start| start["partition"] == *partition);
-        if exemption == "deleted-before-start" {
-            let created = self.all("created").rfind(|created| {
-                created["partition"] == *partition && number(&created["e"]) < event
-            });
-            let is_new = self.all("position-set").any(|start| {
-                created.is_some_and(|created| number(&start["e"]) < number(&created["e"]))
-            });
-            return !is_new && starts.all(|start| number(&start["e"]) > event);
-        }
+        let starts = self.all("position-set").filter(|start| start["partition"] == *partition);
         let is_past = |place: &Value| {
             place["partition"] == *partition && number(&place["offset"]) > number(&copy["offset"])
         };
@@ -227,9 +218,34 @@ impl Trace {
             .map(|pass| number(&pass["e"]))
             .filter(|pass| (number(&copy["append"])..event).contains(pass))
             .min();
+        if exemption == "deleted-before-start" {
+            let created = self.all("created").rfind(|created| {
+                created["partition"] == *partition && number(&created["e"]) < event
+            });
+            let is_new = self.all("position-set").any(|start| {
+                created.is_some_and(|created| number(&start["e"]) < number(&created["e"]))
+            });
+            let joins =
+                self.all("joined").filter(|join| list(&join["partitions"]).contains(partition));
+            return !is_new
+                && passed.is_none()
+                && starts.chain(joins).all(|start| number(&start["e"]) > event);
+        }
         let rewinds: Vec<_> =
             starts.filter(|start| !is_past(start)).map(|start| number(&start["e"])).collect();
-        passed.is_none_or(|passed| rewinds.iter().any(|rewind| (passed..event).contains(rewind)))
+        let failures = self.all("processing-failed").filter(|failure| {
+            (&failure["partition"], &failure["offset"]) == (partition, &copy["offset"])
+        });
+        let is_skipped =
+            failures.filter(|failure| Some(number(&failure["e"])) > received).any(|failure| {
+                let rewind = rewinds.iter().find(|rewind| **rewind > number(&failure["e"]));
+                let until = number(&failure["e"])..rewind.copied().unwrap_or(i64::MAX);
+                self.all("processing")
+                    .any(|next| is_past(next) && until.contains(&number(&next["e"])))
+            });
+        !is_skipped
+            && passed
+                .is_none_or(|passed| rewinds.iter().any(|rewind| (passed..event).contains(rewind)))
             && received.is_none_or(|received| rewinds.last() > Some(&received))
     }
 }

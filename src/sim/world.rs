@@ -382,6 +382,11 @@ impl World {
         Instant::from_nanos(self.shared.timers.now())
     }
 
+    /// Returns the wall time at which the simulation began, on a clock without skew.
+    pub fn start_time(&self) -> WallTime {
+        self.shared.start_time
+    }
+
     /// Sleeps in virtual time.
     pub async fn sleep(&self, duration: Duration) {
         self.shared.timers.sleep_until(self.now() + duration).await;

@@ -1,6 +1,8 @@
 //! Defines which records a group must process.
 
-use retrial_history::{ClientEvent, Event, EventId, TransactionOutcome, TransactionResult};
+use retrial_history::{
+    ClientEvent, Event, EventId, ProgramEvent, TransactionOutcome, TransactionResult,
+};
 use retrial_model::{Acked, Compaction, END, Fate, Model, StoredRecord, is_part_of};
 use retrial_plan::Exemption;
 use retrial_types::Offset;
@@ -73,6 +75,10 @@ fn was_passed(model: &Model<'_>, group: &str, record: &StoredRecord<'_>, before:
         model.commits_in(group, partition, timeline).map(|commit| (commit.event, commit.upto));
     let starts = model.positions_in(group, partition, timeline);
     let moves = commits.chain(starts.filter_map(|start| Some((start.id, offset_of(start)?))));
+    // The start offset of a share group is both its position and its commit.
+    let of_shares = model.groups.get(group).and_then(|group| group.share_starts.get(partition));
+    let of_shares = of_shares.into_iter().flat_map(|starts| starts.changes()).copied();
+    let moves = moves.chain(of_shares.filter(|(event, _)| timeline.existed_at(*event)));
     moves.filter(|(event, _)| during.contains(event)).max().is_some_and(|(_, to)| to > offset)
 }
 
@@ -143,9 +149,11 @@ fn survival(
         Fate::Truncated(_) | Fate::Destroyed(_) => Ok(Survival::Lost),
         Fate::Deleted(event) => {
             let timeline = model.partitions.of_replica(record.partition, record.since);
-            let has_started = last_delivery(model, group, record).is_some()
-                || model.has_started(group, record.partition, timeline, event);
-            has_started
+            let is_owed = last_delivery(model, group, record).is_some()
+                || model.has_started(group, record.partition, timeline, event)
+                || was_passed(model, group, record, event)
+                || model.early_deletion(acked).is_some();
+            is_owed
                 .then_some(Survival::Deleted(event))
                 .ok_or((Exemption::DeletedBeforeStart, event))
         }
@@ -233,7 +241,7 @@ fn was_cleaned_in_time(
     let entry = model.consumption.entry(group, partition, offset, Some(record.id));
     let is_done = entry
         .is_some_and(|entry| !entry.processed.is_empty() && model.completes(group, &entry.effects));
-    if is_done || was_passed(model, group, record, cleaning) {
+    if is_done || was_passed(model, group, record, cleaning) || was_skipped(model, group, record) {
         return false;
     }
     let delivered = deliveries(model, group, record);
@@ -265,6 +273,25 @@ fn was_cleaned_in_time(
         && !positions()
             .flat_map(|position| position.during(waiting.clone()))
             .any(|(_, to)| is_past(to))
+}
+
+/// True if the last attempt at the record failed, and its member went on to the next record. A real program may have kept it for
+/// a later attempt, which the history would not show.
+fn was_skipped(model: &Model<'_>, group: &str, record: &StoredRecord<'_>) -> bool {
+    let StoredRecord { partition, offset, .. } = *record;
+    let failure =
+        model.failed.get(&(group, partition, offset)).filter(|_| !model.runs_programs(group));
+    let Some(&failure) =
+        failure.filter(|failure| Some(**failure) > last_delivery(model, group, record))
+    else {
+        return false;
+    };
+    let member = &model.history.event(failure).node;
+    let mut later = model.events_on(member, failure..).take_while(|event| !event.kind.is_stop());
+    later.any(|event| {
+        matches!(event.kind.program(), Some(ProgramEvent::Processing { partition: next, offset: at, .. })
+            if next == partition && *at > offset)
+    })
 }
 
 /// True if the group has processed an earlier record with the same key, whose value it must now delete.

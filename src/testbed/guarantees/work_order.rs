@@ -13,15 +13,15 @@ struct Done<'a> {
     record: SeenRecord<'a>,
     event: EventId,
     stream: (Option<&'a str>, usize),
-    /// Where it is, if it is an output record of a real program. Its readers see the order of that log.
+    /// Where it is, if it is an output record. Its readers see the order of that log.
     output: Option<Place<'a>>,
 }
 
 /// `effects-in-key-order`: the effects of the records of each key happen in offset order.
 ///
 /// *Examines* the first effect of each kind for every piece of work with a key; in a group without effects, its first
-/// processing. Work that went through a retry topic keeps the offset of its original record. The output records of a real
-/// program must be in one partition for each key, and in order there. An entry of a keyed store must not end with an older
+/// processing. Work that went through a retry topic keeps the offset of its original record. Output records must be in order in
+/// their log, and those of a real program in one partition for each key. An entry of a keyed store must not end with an older
 /// value than it has had. If no key has two records, there is nothing to check.
 ///
 /// *Does not check* the order of two records that were never in the same log, repetitions (`effect-at-most-once` does),
@@ -52,7 +52,8 @@ pub(crate) fn effects_in_key_order<'a>(
         works.push((record, key, effects));
     }
     let is_program = model.runs_programs(group);
-    Check::at_checkpoints(works.iter().flat_map(|(.., effects)| effects).copied(), |checkpoint| {
+    let all_effects = || works.iter().flat_map(|(.., effects)| effects).copied();
+    let check = |checkpoint, by_log: bool| {
         let mut all = Vec::new();
         for &(record, key, ref effects) in &works {
             let existing = effects.iter().filter(|effect| effect.exists_before(checkpoint));
@@ -60,7 +61,7 @@ pub(crate) fn effects_in_key_order<'a>(
                 record,
                 event,
                 stream: (Some(key), model.kind_of_effect(event)),
-                output: copy.filter(|_| is_program).map(|copy| copy.place()),
+                output: copy.filter(|_| by_log).map(|copy| copy.place()),
             });
             // The output that was sent first may be delayed, and be appended after its repetition.
             let mut firsts: Vec<_> = done.collect();
@@ -71,8 +72,17 @@ pub(crate) fn effects_in_key_order<'a>(
             all.extend(firsts);
         }
         let streams: HashSet<_> = all.iter().map(|done| done.stream).collect();
-        if streams.len() == all.len() { Check::default() } else { in_order(model, all) }
-    })
+        if streams.len() == all.len() { Check::default() } else { in_order(model, all, is_program) }
+    };
+    let by_log = Check::at_checkpoints(all_effects(), |checkpoint| check(checkpoint, true));
+    // A simulated member spreads the outputs of a key over all partitions, so their sends must be in order too.
+    if is_program
+        || !by_log.anomalies().is_empty()
+        || all_effects().all(|effect| effect.copy.is_none())
+    {
+        return by_log;
+    }
+    Check::at_checkpoints(all_effects(), |checkpoint| check(checkpoint, false))
 }
 
 /// `processed-in-order`: the records of each partition are finished in offset order.
@@ -88,10 +98,14 @@ pub(crate) fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Ch
             output: None,
         })
     });
-    in_order(model, all.collect())
+    in_order(model, all.collect(), false)
 }
 
-fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
+fn in_order<'a>(
+    model: &'a Model<'a>,
+    mut all: Vec<Done<'a>>,
+    needs_one_partition: bool,
+) -> Check<'a> {
     all.sort_by_key(|done| (done.output, done.event, done.record.partition, done.record.offset));
     let mut check = Check::default();
     let mut order = Order::new();
@@ -105,7 +119,7 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
         let branches = stored.into_iter().flat_map(|stored| stored.branches());
         check.checked += 1;
         let output = output.map(|(partition, _)| partition);
-        if let Some((key, partition)) = stream.0.zip(output) {
+        if let Some((key, partition)) = stream.0.zip(output).filter(|_| needs_one_partition) {
             let home = *homes.entry((stream, &partition.topic)).or_insert((partition, event));
             split.extend(
                 (home.0 != partition).then_some(OutputsSplit {

@@ -17,6 +17,8 @@ pub struct AppendedRecord {
     pub id: RecordId,
     pub key: Option<Arc<str>>,
     pub is_tombstone: bool,
+    /// Its timestamp, in milliseconds since the start of the trial.
+    pub created_ms: i64,
 }
 
 /// What compaction has removed from a replica's log, as read from its disk.

@@ -89,6 +89,8 @@ pub struct StoredRecord<'a> {
     /// True if `since` is its append.
     pub(crate) has_append: bool,
     pub is_tombstone: bool,
+    /// Its timestamp, in milliseconds since the start of the trial. It is known if its log has ever removed a record.
+    pub(crate) created_ms: Option<i64>,
     /// True if it is not on the main branch.
     pub(crate) is_truncated: bool,
     pub(crate) truncated_branches: Vec<EventId>,

@@ -609,7 +609,8 @@ impl LoopStep {
 pub enum EffectKind {
     /// Appends an entry to the sink each time, so duplicates are visible.
     Append,
-    /// Writes one entry per topic, partition and offset, so a duplicate overwrites the original (an idempotent effect).
+    /// Writes one entry per topic, partition and offset, so a duplicate overwrites the original (an idempotent effect). Another
+    /// record at the same offset, after a truncation or in a recreated topic, has an entry of its own.
     Upsert,
     /// Sends a record with the member's producer. Inside a transaction, the effect counts only once the transaction
     /// commits.

@@ -48,11 +48,10 @@ exemptions! {
     SupersededByCompaction { scope: "one record", source: "cleanup.policy=compact; LogCleaner" }
     /// The record is a tombstone, and a cleaning removed it after delete.retention.ms.
     TombstoneExpired { scope: "one record", source: "delete.retention.ms; KIP-534" }
-    /// Retention or an operator deleted the record, or its topic. Retention goes by the timestamps of records, so if a
-    /// producer sets `timestamp`, no deletion by retention in its topic counts as too early.
+    /// Retention or an operator deleted the record, or its topic. If its producer sets `timestamp`, retention goes by that.
     DeletedByPolicy { scope: "one record", source: "retention.ms, retention.bytes; DeleteRecords (KIP-107)" }
-    /// The record was deleted before the group first read its partition, which is not one that was added or recreated
-    /// after the group had started.
+    /// The record was deleted before its partition was first assigned to a member, with no commit past it, and not before
+    /// retention permitted that. A partition that was created after the group had started does not count.
     DeletedBeforeStart { scope: "one record", source: "auto.offset.reset=earliest starts at the log start offset" }
     /// The record was sent with acks=0, so no broker acknowledged it. A group owes it all the same once it has received it or
     /// committed past it.

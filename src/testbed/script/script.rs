@@ -378,8 +378,14 @@ impl Script {
                 self.event(node, appended.of(partition.clone()));
                 if let Some(id) = words.get(1).map(|id| id.parse().unwrap()) {
                     let append = self.find(|_| true);
-                    let record =
-                        AppendedRecord { append, offset, id, key: None, is_tombstone: false };
+                    let record = AppendedRecord {
+                        append,
+                        offset,
+                        id,
+                        key: None,
+                        is_tombstone: false,
+                        created_ms: 0,
+                    };
                     self.log_histories.entry(partition).or_default().0.push(record);
                 }
             }

@@ -72,10 +72,11 @@ impl<'m, 'a> Collector<'m, 'a> {
 
     fn add_appended(&mut self) {
         let Some(&(records, _)) = self.model.log_histories.get(self.partition) else { return };
-        for AppendedRecord { append, offset, id, key, is_tombstone } in records {
+        for AppendedRecord { append, offset, id, key, is_tombstone, created_ms } in records {
             let created = self.model.partitions.of_replica(self.partition, *append).created();
             let record = self.add(self.lifetime_at(created), (id, *offset, *append), Some(*append));
             (record.key, record.is_tombstone) = (key.as_deref(), *is_tombstone);
+            record.created_ms = Some(*created_ms);
         }
     }
 
@@ -148,6 +149,7 @@ impl<'m, 'a> Collector<'m, 'a> {
             replaces: append.and_then(|append| replicas.append_before(offset, append)),
             has_append: append.is_some(),
             is_tombstone: false,
+            created_ms: None,
             is_truncated: false,
             truncated_branches: Vec::new(),
         };

@@ -149,8 +149,8 @@ impl<'a> Model<'a> {
                 .any(|position| matches!(position.at(timeline.created()), Some(Some(_))))
     }
 
-    /// True if the group had a position in this lifetime of the partition before the event, or was reading the
-    /// topic before the partition was created.
+    /// True if a member had been assigned the partition before the event, or had a position in this lifetime of it. It is also
+    /// true if the group was reading any topic before the partition was created.
     pub fn has_started(
         &self,
         group: &str,
@@ -160,12 +160,11 @@ impl<'a> Model<'a> {
     ) -> bool {
         let loads = self.share_loads.get(&(group, partition)).into_iter().flatten().copied();
         let mut starts = self.positions_in(group, partition, timeline).chain(loads);
-        let mut of_topic = self
-            .positions
-            .iter()
-            .filter(|((name, other), _)| *name == group && other.topic == partition.topic);
+        let mut of_group = self.positions.iter().filter(|((name, _), _)| *name == group);
+        let mut ownerships = self.group(group).ownerships.get(partition).into_iter().flatten();
         starts.any(|start| start.id < before)
-            || of_topic.any(|(_, positions)| positions[0].id < timeline.created())
+            || ownerships.any(|ownership| ownership.began.id < before)
+            || of_group.any(|(_, positions)| positions[0].id < timeline.created())
     }
 
     /// Returns the highest start offset that a leader has reported for a share partition.

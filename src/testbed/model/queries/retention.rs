@@ -34,13 +34,15 @@ impl Model<'_> {
             _ => false,
         });
         let [sent, gone] = [self.sent(acked.record)?, deletion].map(|id| self.history.event(id).at);
-        let age = Duration::from_nanos(gone.saturating_sub(sent));
-        let retention = self.retention(acked.partition, deletion).records;
-        // Retention goes by the timestamp of a record, which need not be the time of its send.
+        let mut age = Duration::from_nanos(gone.saturating_sub(sent));
+        // Retention goes by the timestamp of a record. One that its producer has chosen may be older than its send.
         let topic = self.history.setup.topics.get(&acked.partition.topic.0);
-        if retention < Duration::MAX && topic.is_some_and(|topic| topic.has_chosen_timestamps) {
-            return None;
+        if topic.is_some_and(|topic| topic.has_chosen_timestamps) {
+            let by_timestamp =
+                ((gone / 1_000_000) as i64).saturating_sub(self.stored.of(acked)?.created_ms?);
+            age = age.max(Duration::from_millis(by_timestamp.max(0) as u64));
         }
+        let retention = self.retention(acked.partition, deletion).records;
         let remaining = retention.saturating_sub(age);
         (!is_requested && !remaining.is_zero()).then_some(remaining)
     }

@@ -472,7 +472,7 @@ impl<'h> Driver<'h> {
         // Equal records of a real program get their ids in the order in which they are read, so removed ones must come first.
         if self.plan.has_programs() {
             for (partition, archive) in self.machines.archives.lock().iter() {
-                self.auditor.appended(partition, archive);
+                self.auditor.appended(partition, archive, self.world.start_time());
             }
         }
         let limit = self.world.now() + READ_BACK_LIMIT;
@@ -515,7 +515,7 @@ impl<'h> Driver<'h> {
     fn record_log_histories(&self) {
         let archives = std::mem::take(&mut *self.machines.archives.lock());
         for (partition, archive) in archives {
-            let records = self.auditor.appended(&partition, &archive);
+            let records = self.auditor.appended(&partition, &archive, self.world.start_time());
             self.record(FinalEvent::LogHistory {
                 partition,
                 records,

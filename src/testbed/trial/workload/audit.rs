@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use bytes::Bytes;
 use retrial_client::{Admin, AdminConfig, ClientError, Consumer, ConsumerRecord};
 use retrial_config::{ConsumerConfig, IsolationLevel};
-use retrial_env::{Address, Env, Lock};
+use retrial_env::{Address, Env, Lock, WallTime};
 use retrial_history::{AppendedRecord, LoggedRecord, NodeName, key_text};
 use retrial_machines::{Archive, Machines, Program, is_internal};
 use retrial_plan::{Action, Plan};
@@ -100,6 +100,7 @@ impl Auditor {
         &self,
         partition: &TopicPartition,
         archive: &Archive,
+        start: WallTime,
     ) -> Vec<AppendedRecord> {
         let mut appended = Vec::new();
         for (append, batch) in &archive.batches {
@@ -111,6 +112,7 @@ impl Auditor {
                     id,
                     key: record.key.as_deref().map(key_text),
                     is_tombstone: record.value.is_none(),
+                    created_ms: record.timestamp.0.saturating_sub(start.0),
                 }));
             }
         }

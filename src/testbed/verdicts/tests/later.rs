@@ -40,6 +40,31 @@ const CASES: &str = "
     * b1 appends 1 shop#1 => b1 recovers 0; b1 appends 0 shop#1
     = holds customer effect-at-most-once
 
+    # records that were out of order are deleted, and a follower that diverged below the log start is elected
+    lacks-idempotence
+    c makes b1,b2
+    shop sends shop#0 shop#1 shop#2
+    b1 writes 0 0
+    c elects b2
+    b2 leads 1@0
+    b2 writes 0..1 1
+    shop is-acked 0=shop#1 1=shop#0
+    b2 expires 1
+    b1 copies 1 1
+    c elects b1
+    log 1=shop#0
+    = violated orders partition-order
+
+    # a share group starts past a record, which is lost afterwards
+    is-a-share-group
+    c makes b1
+    b1 appends 0 shop#0
+    shop acks 0
+    b1 serves 1 reset-to-latest
+    b1 recovers 0
+    log orders-0@
+    = violated billing surviving-records-processed
+
     # a commit is lost, and its topic is deleted
     c makes b1
     shop acks 0

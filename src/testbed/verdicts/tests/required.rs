@@ -36,6 +36,34 @@ const CASES: &str = "
     billing/1 processes 4..5
     log 4..5
     = holds billing processed-at-least-once
+    It has begun once a member has the partition, even if that cannot reach the leader.
+    * b1 expires 4 => billing/1 joins 1 orders-0; b1 expires 4
+    = violated billing processed-at-least-once
+    A commit has skipped them before their deletion.
+    * b1 expires 4 => b1 accepts billing/1 orders-0@4; b1 expires 4
+    = violated billing processed-at-least-once
+    Retention has deleted them too early.
+    * c makes b1 => keeps-a-minute; c makes b1
+    = violated billing processed-at-least-once
+
+    # a record that a member has skipped after an error stays owed, although its successor starts before it
+    compacts-orders
+    c makes b1
+    shop acks 0..1
+    billing/1 starts 0 reset-to-earliest
+    billing/1 polls 0..1
+    billing/1 fails-on 0
+    billing/1 processes 1
+    billing/1 ends
+    eraser acks 2=eraser#0
+    b1 compacts 3 without 0
+    billing/1 starts 0 reset-to-earliest
+    billing/1 polls 1..2
+    billing/1 processes 1..2
+    log 1 2=eraser#0
+    = violated billing processed-at-least-once
+    * billing/1 fails-on 0; billing/1 processes 1 => billing/1 fails-on 0
+    = holds billing processed-at-least-once
 
     # compaction removes replaced and aborted records of transactions, and an aborted one replaces none
     compacts-orders
