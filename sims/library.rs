@@ -126,6 +126,9 @@ fn mistakes_in_the_plan_are_explained() {
     assert_fails(billing(), &["expects nothing"]);
     assert_fails(billing().config("shop", "ack", 1), &["`acks`"]);
     assert_fails(billing().member_code("shop", commit_first), &["no simulated consumer group"]);
+    let twice =
+        || billing().member_code("billing", commit_first).member_code("billing", commit_first);
+    assert!(std::panic::catch_unwind(|| drop(twice())).is_err());
     assert_fails(billing().inject(SECOND, Fault::Crash, "b2", SECOND), &["b2"]);
     assert_fails(billing().inject(SECOND, Fault::Compact, "b1", SECOND), &["does not apply"]);
 }

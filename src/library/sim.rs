@@ -267,7 +267,9 @@ impl Sim {
         self
     }
 
+    #[track_caller]
     fn with_code<Client: 'static>(mut self, name: &str, main: Main<Client>) -> Sim {
+        assert!(self.code.iter().all(|(other, _)| other != name), "`{name}` has its code already");
         self.code.push((name.into(), Code(Arc::new(main))));
         self
     }
