@@ -32,7 +32,7 @@ pub fn settings_of(text: &str) -> Result<Vec<Setting>, toml::de::Error> {
         if !is_setting(&key) {
             continue;
         }
-        let meaning = meanings(&all, &key).next();
+        let meaning = meanings(all, &key).next();
         found.push(Setting {
             choices: meaning.map_or(Vec::new(), |one| one.choices.clone()),
             meaning: meaning.map_or(String::new(), |one| one.meaning.clone()),

@@ -1,6 +1,8 @@
 //! Implements `retrial explain`: looks up any name in scenario files and reports, such as a key, setting, guarantee,
 //! event or error.
 
+use std::sync::LazyLock;
+
 use indexmap::IndexMap;
 use retrial_config::{Kind, Row, Side, Support, rows};
 use retrial_historical_bugs::{Switch, switches};
@@ -42,7 +44,7 @@ const ENUMERATIONS: [(&str, &str, &str); 15] = [
 /// If the name is unknown, returns similar names, closest first.
 pub fn explain(name: &str) -> Result<String, Vec<String>> {
     let all = explanations();
-    let mut meant: Vec<String> = meanings(&all, name).map(ToString::to_string).collect();
+    let mut meant: Vec<String> = meanings(all, name).map(ToString::to_string).collect();
     if meant.is_empty() {
         // A value without an entry of its own is described by the keys that accept it.
         let keys = all.iter().filter(|one| one.choices.iter().any(|choice| choice == name));
@@ -93,9 +95,9 @@ pub(crate) fn meanings<'a>(
 /// Lists every name that can be explained, grouped by kind and wrapped at `width` columns.
 pub fn vocabulary(width: usize) -> String {
     let mut text = String::from("Run retrial explain NAME for the meaning of any of these.\n");
-    let mut by_kind: IndexMap<String, Vec<String>> = IndexMap::new();
+    let mut by_kind: IndexMap<&str, Vec<&str>> = IndexMap::new();
     for one in explanations() {
-        by_kind.entry(one.kind).or_default().push(one.name);
+        by_kind.entry(&one.kind).or_default().push(&one.name);
     }
     for (kind, names) in by_kind {
         text.push_str(&format!("\n{kind}\n "));
@@ -114,7 +116,12 @@ pub fn vocabulary(width: usize) -> String {
 }
 
 /// Returns the entry of every name, starting with the keys of scenario files and ending with Kafka's settings.
-pub fn explanations() -> Vec<Explanation> {
+pub fn explanations() -> &'static [Explanation] {
+    static ALL: LazyLock<Vec<Explanation>> = LazyLock::new(collect);
+    &ALL
+}
+
+fn collect() -> Vec<Explanation> {
     let schema = schema::schema();
     let examples = Examples::read();
     let mut all = keys(&schema, &examples);

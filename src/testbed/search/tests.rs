@@ -173,7 +173,7 @@ fn a_shard_is_one_of_its_count() {
 fn a_find_keeps_its_cause_and_loses_the_rest() {
     let (job, find) = failing();
     let before = job.run();
-    let shrunk = shrink(before.clone(), find.clone(), 2, |_| {});
+    let shrunk = shrink(before.clone(), find, 2, |_| {});
     let plan = &shrunk.trial.plan;
     assert!(before.plan.steps.len() > 6 && plan.steps.len() <= 2, "{:?}", plan.steps);
     assert_eq!(plan.groups.keys().collect::<Vec<_>>(), ["billing"]);
@@ -184,7 +184,6 @@ fn a_find_keeps_its_cause_and_loses_the_rest() {
     let loaded = plan_of(&file);
     let again = unexpected(&run_trial(&loaded, None, loaded.run.seed));
     assert!(again.iter().any(|find| find.anomaly == TWICE), "{file}");
-    assert_eq!(shrink(before, find, 1, |_| {}).to_file("A test."), file);
 }
 
 #[test]
@@ -205,7 +204,10 @@ fn a_wrong_final_state_shrinks_to_the_fault_that_causes_it() {
     "#;
     let trial = run_trial(&plan_of(text), None, 1);
     let find = unexpected(&trial).remove(0);
-    let plan = plan_of(&shrink(trial, find, 1, |_| {}).to_file("A test."));
+    let [file, in_parallel] = [1, 2]
+        .map(|threads| shrink(trial.clone(), find.clone(), threads, |_| {}).to_file("A test."));
+    assert_eq!(file, in_parallel);
+    let plan = plan_of(&file);
     assert!(plan.steps.len() == 1 && plan.producers["shop"].records < 40, "{plan:?}");
     assert_eq!(unexpected(&run_trial(&plan, None, plan.run.seed))[0].anomaly, Anomaly::WrongState);
 }

@@ -86,7 +86,7 @@ fn every_word_of_the_lessons_is_explained() {
     queries.dedup();
     assert!(queries.len() > 200, "{queries:?}");
     let all = explanations();
-    let is_unknown = |word: &&String| meanings(&all, word).next().is_none();
+    let is_unknown = |word: &&String| meanings(all, word).next().is_none();
     let unknown: Vec<_> = queries.iter().filter(is_unknown).collect();
     assert_eq!(unknown, [""; 0], "explain them in words/");
 }
