@@ -14,14 +14,4 @@ def handle(record):
     retry(call, "POST", "http://pay/charges", {"order": order["id"], "amount": order["amount"]})
 
 
-consumer = Consumer({**BROKERS, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
-consumer.subscribe(["orders"])
-while True:
-    record = consumer.poll(1)
-    if record is None or record.error():
-        continue
-    handle(record)
-    try:
-        consumer.commit(record, asynchronous=False)
-    except KafkaException as error:
-        print(error)
+consume_records("billing", ["orders"], handle)

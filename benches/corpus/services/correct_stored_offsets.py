@@ -14,14 +14,4 @@ def handle(record):
     retry(redis, "EVAL", SCRIPT, 1, "invoice:" + order["id"], record.partition(), record.offset(), order["amount"])
 
 
-consumer = Consumer({**BROKERS, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
-consumer.subscribe(["orders"])
-while True:
-    record = consumer.poll(1)
-    if record is None or record.error():
-        continue
-    handle(record)
-    try:
-        consumer.commit(record, asynchronous=False)
-    except KafkaException as error:
-        print(error)
+consume_records("billing", ["orders"], handle)
