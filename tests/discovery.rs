@@ -502,7 +502,7 @@ fn the_heartbeats_to_a_service_registry_are_no_work() {
 fn an_entry_that_a_timer_repeats_is_no_heartbeat_if_it_needs_a_record() {
     let scenario = discover(&["--env=MODE=calls", "--env=REGISTRY=after-an-order"]);
     assert_has(&scenario, &["registry/apps"]);
-    assert!(!scenario.contains("background = [\"resource registry"), "{scenario}");
+    assert!(!scenario.contains("background.\"resource registry"), "{scenario}");
 }
 
 #[test]

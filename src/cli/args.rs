@@ -196,7 +196,7 @@ pub(super) struct Check {
     /// What is required: exactly-once, ordered, skips-malformed[=TEXT] or OUTPUT=LEVEL
     ///
     /// `exactly-once` also fails on duplicates, and `ordered` on reordered keys. `skips-malformed` fails if the program stops at a
-    /// null key or value, or at a value that it cannot parse: TEXT, or else the word "malformed".
+    /// null key or value, or at a value that it cannot parse: TEXT, or else "malformed_by_retrial".
     ///
     /// The level of an output is best-effort, at-least-once or exactly-once, as in 'table audit=best-effort'. In its name, *
     /// stands for any text.

@@ -104,6 +104,12 @@ fn remove_secrets(contract: &mut ContractPlan) {
             *value = if value.contains("{*}") { "{*}" } else { "{serial}" }.to_owned();
         }
     }
+    let uncaused = contract.background.values_mut().chain(contract.at_start.values_mut()).flatten();
+    for value in uncaused.flat_map(|content| content.values_mut()) {
+        if secrets::mask(value) != *value {
+            "{*}".clone_into(value);
+        }
+    }
     let json = serde_json::to_string(contract).expect("a contract has only strings as keys");
     *contract = serde_json::from_str(&secrets::mask(&json)).expect("only strings have secrets");
 }

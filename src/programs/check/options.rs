@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use retrial_plan::Level;
+use retrial_plan::{Level, ProducerPlan};
 use retrial_scenario::Acceptance;
 use retrial_search::Shard;
 
@@ -67,7 +67,9 @@ impl FromStr for Requirement {
                 "at-least-once" => parsed.semantics.push(Semantics::AtLeastOnce),
                 "exactly-once" => parsed.semantics.push(Semantics::ExactlyOnce),
                 "ordered" => parsed.semantics.push(Semantics::Ordered),
-                "skips-malformed" => parsed.malformed = Some("malformed".to_owned()),
+                "skips-malformed" => {
+                    parsed.malformed = Some(ProducerPlan::MALFORMED_VALUE.to_owned())
+                }
                 _ => break,
             }
             let Some(others) = others else { return Ok(parsed) };
@@ -101,7 +103,7 @@ mod tests {
         let all = parse("exactly-once,ordered,skips-malformed,table a=best-effort").unwrap();
         assert_eq!(all.semantics, [Semantics::ExactlyOnce, Semantics::Ordered]);
         assert_eq!(all.output, Some(("table a".into(), None)));
-        assert_eq!(all.malformed.unwrap(), "malformed");
+        assert_eq!(all.malformed.unwrap(), ProducerPlan::MALFORMED_VALUE);
         assert_eq!(parse("skips-malformed={a=1,").unwrap().malformed.unwrap(), "{a=1,");
         for bad in [
             "",

@@ -3,7 +3,7 @@
 use retrial_attribution::hint;
 use retrial_history::{Change, Medium, ProgramEvent, Standing};
 use retrial_host::Observations;
-use retrial_plan::{Plan, Untested, is_changelog, longest_match, matches_masked, matches_pattern};
+use retrial_plan::{Occasion, Plan, Untested, is_changelog, matches_masked, matches_pattern};
 use retrial_types::SortedMap;
 use retrial_verdicts::Trial;
 
@@ -40,9 +40,11 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
     for event in &trial.history.events {
         if let Some(ProgramEvent::Diverted { to, .. }) = event.kind.program() {
             let of = actor(retrial_model::machine_of(&event.node));
-            let permitted = plan.contract.get(&of).and_then(|it| longest_match(&it.permit, to));
-            let why =
-                permitted.map_or("the contract does not list it", |(_, it)| &it.reason).to_owned();
+            let permitted =
+                plan.contract.get(&of).and_then(|own| own.alternative(to, Occasion::Fault));
+            let why = permitted
+                .map_or("the contract does not list it", |alternative| &alternative.reason)
+                .to_owned();
             // A result that says "failed" is at an output that has a verdict.
             if !setup.judged_outputs(&of).contains(&&**to) {
                 all.insert((of, to.to_string()), Remark::Diverted(why));
@@ -89,12 +91,14 @@ pub(crate) fn is_surprising(trial: &Trial) -> bool {
                 let is_lenient = setup
                     .contract
                     .background
-                    .iter()
+                    .keys()
                     .chain(setup.contract.ask.keys())
                     .any(|written| matches_masked(written, name));
                 (setup.select(Some(name)).next().is_some() && !is_lenient)
                     || setup.contract.waiver(name).is_some()
-                    || longest_match(&setup.contract.permit, name).is_some()
+                    || [Occasion::Fault, Occasion::Always]
+                        .iter()
+                        .any(|when| setup.contract.alternative(name, *when).is_some())
             });
             !is_known
                 && !matches!(output.medium, Medium::Printed | Medium::View)

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use retrial_history::{Setup, Standing};
 use retrial_host::{TRAINING_RECORDS, keys_and_partitions, setup_of};
-use retrial_plan::{End, Expectation, Guarantee, Plan, Span, Start, TextTemplate, TopicPlan};
+use retrial_plan::{
+    End, Expectation, Guarantee, Occasion, Plan, Span, Start, TextTemplate, TopicPlan,
+};
 use retrial_trial::without_faults;
 use retrial_types::SortedSet;
 use retrial_verdicts::Trial;
@@ -159,7 +161,9 @@ impl Stage {
     /// Returns the records of each source that follow the last round, once it is over. An alternative is permitted only within
     /// a round, so those show whether a program returns to its usual outputs.
     pub fn closing(&self) -> u64 {
-        let has_alternatives = self.plan.contract.values().any(|it| !it.permit.is_empty());
+        let has_alternatives = self.plan.contract.values().any(|contract| {
+            contract.permit.values().any(|alternative| alternative.when == Occasion::Fault)
+        });
         if has_alternatives && self.plan.run.paced { self.probe } else { 0 }
     }
 

@@ -42,9 +42,13 @@ pub struct ContractPlan {
     /// records have the id in its key, it is compared only after the last of them.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub merged: IndexMap<String, Vec<String>>,
-    /// The outputs that also get writes without an id which no record causes, such as heartbeats. Those are not compared.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub background: Vec<String>,
+    /// For each output, the writes without an id that a timer causes, such as heartbeats. Their content is written as in `causes`,
+    /// without the headers of a request. They may occur any number of times.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub background: IndexMap<String, Vec<IndexMap<String, String>>>,
+    /// Like `background`, for what the program writes before its first record, and so after each restart.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub at_start: IndexMap<String, Vec<IndexMap<String, String>>>,
     /// The fields of each output that are not compared at all, such as the number of an attempt. The end of a field's
     /// path is enough. With "order of value.tags", the elements of that list may come in any order.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
@@ -65,8 +69,8 @@ pub struct ContractPlan {
     /// asked about, such as "input refunds". With "*", nothing is compared.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub waive: IndexMap<String, String>,
-    /// The outputs that may complete a record after a fault, in place of its usual ones: a dead-letter topic, a second
-    /// provider, or a result that says "failed". In a check, they may do so only in the round of that fault.
+    /// The outputs that may complete a record in place of its usual ones: a dead-letter topic, a second provider, a mirror, or a
+    /// result that says "failed".
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub permit: IndexMap<String, Alternative>,
     /// The longest time from a record to its last output, if that is more than a minute, as with a timer: "5m". Serial runs and
@@ -138,12 +142,31 @@ pub struct Alternative {
     /// must equal the output of `instead-of`, or else have an unchanged copy of the record's value beside any other fields.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub content: IndexMap<String, String>,
-    /// True if the program may choose it without any fault, as one of several mirrors. It needs `instead-of`, and counts as
-    /// that output in every respect.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    pub mirror: bool,
+    /// When the program may choose it. The default is "fault".
+    #[serde(default, skip_serializing_if = "Occasion::is_default")]
+    pub when: Occasion,
     /// Why that is acceptable.
     pub reason: String,
+}
+
+/// When an alternative is permitted.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Occasion {
+    /// After a fault. In a check, only until the end of that fault's round.
+    #[default]
+    Fault,
+    /// At any time, as one of several mirrors. It needs `instead-of`, and counts as that output in every respect.
+    Always,
+    /// As the dead letter of a record that is malformed, lacks its key or value, or was rejected for good. It must have a copy of
+    /// the record's value or, for a tombstone, of its key, and go to none of the usual outputs.
+    BadRecord,
+}
+
+impl Occasion {
+    fn is_default(&self) -> bool {
+        *self == Occasion::default()
+    }
 }
 
 /// True if the name matches a pattern in which `*` stands for any text.
@@ -188,6 +211,14 @@ impl ContractPlan {
         let (pattern, reason) = longest_match(&self.waive, name)?;
         let required = longest_match(&self.require, name);
         required.is_none_or(|(other, _)| other.len() <= pattern.len()).then_some(reason)
+    }
+
+    /// Returns the entry of `permit` that applies to an output on this occasion.
+    pub fn alternative(&self, output: &str, when: Occasion) -> Option<&Alternative> {
+        let matching = self.permit.iter().filter(|(pattern, alternative)| {
+            alternative.when == when && matches_pattern(pattern, output)
+        });
+        matching.max_by_key(|(pattern, _)| pattern.len()).map(|(_, alternative)| alternative)
     }
 
     /// Returns the fields of an output that are not compared.
@@ -276,6 +307,12 @@ pub enum Untested<'n> {
     Intermediate(&'n str),
     /// What a program writes to this output beside all that is owed.
     Unexpected(&'n str),
+    /// What it writes to this output for a record that is malformed, or lacks its key or value.
+    OfBadRecords(&'n str),
+    /// What it writes to this output after a record's alternative.
+    AfterAlternative(&'n str),
+    /// The order among the records that one input causes in this topic.
+    Order(&'n str),
     /// The sends to this output that a serial run aborts, and may or may not have retried.
     Aborted(&'n str),
     /// The partitions of this output to which one record causes equal sends.
@@ -307,6 +344,13 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Alternatives(topic) => write!(f, "alternatives in {topic}"),
             Untested::Intermediate(output) => write!(f, "intermediate records in {output}"),
             Untested::Unexpected(output) => write!(f, "further writes to {output}"),
+            Untested::OfBadRecords(output) => {
+                write!(f, "further writes to {output} for bad records")
+            }
+            Untested::AfterAlternative(output) => {
+                write!(f, "further writes to {output} after an alternative")
+            }
+            Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
@@ -318,6 +362,10 @@ impl std::fmt::Display for Untested<'_> {
 impl ProducerPlan {
     /// The value that `retrial check` sends if it has no sample. The second field tells a copy of it from a mention of its id.
     pub const MADE_UP_VALUE: &'static str = r#"{"id": "record-{i}", "origin": "retrial"}"#;
+
+    /// The default value of a malformed record. It is not valid as JSON, Protobuf or Confluent's wire format. No program writes
+    /// it by chance, so an output that has it is a copy.
+    pub const MALFORMED_VALUE: &'static str = "malformed_by_retrial";
 
     /// True if it is simulated and has `acks=0`, so that no group owes its records.
     pub fn is_unacknowledged(&self) -> bool {

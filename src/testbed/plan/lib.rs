@@ -76,8 +76,8 @@ pub use cause::{BugIn, Cause};
 pub use chaos::{ChaosFault, ChaosPlan, Victim};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
 pub use contract::{
-    Alternative, CausedOutput, ContractPlan, Level, Untested, longest_match, matches_masked,
-    matches_parts, matches_pattern,
+    Alternative, CausedOutput, ContractPlan, Level, Occasion, Untested, longest_match,
+    matches_masked, matches_parts, matches_pattern,
 };
 pub use discovery::{Discovery, SMTPS_PORT};
 pub use duration::{Span, SpanRange, SpanShape};

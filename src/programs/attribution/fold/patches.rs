@@ -7,12 +7,12 @@
 use std::collections::BTreeSet;
 
 use retrial_history::{Field, Medium, Output};
-use retrial_plan::Alternative;
+use retrial_plan::{Alternative, Occasion};
 
 use crate::{
     judge::{
         Judge, Reading,
-        alternatives::{copy_in, is_copy},
+        alternatives::{has_subtree, is_copy, locate},
         expected,
         ids::InputIndex,
         items::{Item, columns, payload, without_indices},
@@ -142,7 +142,7 @@ impl Unmatched<'_> {
         let new = |instead_of, content, reason: &str| Alternative {
             instead_of,
             content,
-            mirror: false,
+            when: Occasion::Fault,
             reason: reason.into(),
         };
         if hint(output).is_some() || spec.setup.contract.waiver(&output.destination).is_some() {
@@ -192,7 +192,7 @@ impl Unmatched<'_> {
         }
         // It may also have only those fields of the record that its outputs need.
         let letters = [
-            copy_in(item, &input.content).map(|_| Template::new()),
+            has_subtree(item, &input.content).then(Template::new),
             self.copies(&self.values()),
             copies_of(&required),
         ];
@@ -239,17 +239,6 @@ impl Unmatched<'_> {
             && needed.iter().all(|field| found.contains(&without_indices(&field.name))))
         .then_some(content)
     }
-}
-
-/// Returns where a text has a value that is no part of a longer word or number.
-fn locate(text: &str, value: &str) -> Option<usize> {
-    let continues = |character: char| character.is_alphanumeric() || character == '-';
-    text.match_indices(value).map(|(at, _)| at).find(|at| {
-        let (before, after) = (&text[..*at], &text[at + value.len()..]);
-        let is_fraction = before.trim_end_matches('.').ends_with(char::is_numeric)
-            || after.trim_start_matches('.').starts_with(char::is_numeric);
-        !before.ends_with(continues) && !after.starts_with(continues) && !is_fraction
-    })
 }
 
 /// Masks the words between two values, which may describe an error. The punctuation beside the values marks their ends.

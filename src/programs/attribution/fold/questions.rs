@@ -132,11 +132,8 @@ impl<'q> Questions<'q> {
     fn of_assumptions(&self) -> impl Iterator<Item = Asked> {
         let Judge { spec, ledger, .. } = self.judge;
         self.assumed.iter().filter_map(|(write, Assumption { work, effect, how, answer })| {
-            // A rejected record may be put aside like a malformed one. A call may do anything with it.
-            let is_put_aside = ledger.inputs[*work].rejection.is_none()
-                || (write.output.record.is_some()
-                    && !spec.destinations.contains_key(&write.output.destination));
-            if (ledger.is_waived(*work) && is_put_aside) || spec.is_asked(*effect) {
+            let is_dead_letter = ledger.is_waived(*work) && self.judge.is_dead_letter(write, *work);
+            if ledger.is_unspecified(*work) || is_dead_letter || spec.is_asked(*effect) {
                 return None;
             }
             let is_whole = *effect == spec.alternative();

@@ -10,7 +10,7 @@ use retrial_plan::{Alternative, longest_match};
 
 use crate::judge::{
     ids::Slots,
-    items::{Item, columns, fields, without_indices},
+    items::{Item, columns, fields, payload, without_indices},
     ledger::Input,
     template::{Fields, Known, MASKED, is_null, read_value},
 };
@@ -27,7 +27,7 @@ pub(crate) fn has_content(
     let repetitions = input.repetitions.iter().map(|(content, slots)| (content, slots));
     repetitions.chain([(&input.content, input.slots())]).any(|(record, slots)| match alternative {
         Alternative { instead_of: None, content, .. } if content.is_empty() => {
-            copy_in(item, record).is_some()
+            has_subtree(item, record)
         }
         _ => matches(alternative, item, (record, slots), usual),
     })
@@ -110,13 +110,39 @@ fn take_copy(item: &mut Columns<'_>, root: &str, record: &Columns<'_>, path: &st
     })
 }
 
-/// Returns the path at which an item has the whole value of a record. It is empty if its fields are columns.
-pub(crate) fn copy_in(item: &Item, record: &Content) -> Option<String> {
+/// True if an item has the leaves of a record's value, below one path or as its columns.
+pub(crate) fn has_subtree(item: &Item, record: &Content) -> bool {
     let (record, actual) = (fields(record), columns(&item.fields));
     let parents = actual
         .keys()
         .flat_map(|name| name.match_indices('.').map(|(at, _)| &name[..at]).chain([&**name, ""]));
-    let is_root =
-        |root: &&str| take_copy(&mut actual.clone(), root, &columns(&record), Field::VALUE);
-    BTreeSet::from_iter(parents).into_iter().rfind(is_root).map(str::to_owned)
+    let is_root = |root| take_copy(&mut actual.clone(), root, &columns(&record), Field::VALUE);
+    BTreeSet::from_iter(parents).into_iter().any(is_root)
+}
+
+/// True if a text has each leaf of a record's value. Unless that is the only one or in a list, it must follow its name.
+pub(crate) fn quotes(text: &str, record: &Content) -> bool {
+    let leaves = Vec::from_iter(payload(record).filter(|leaf| !is_null(&leaf.value)));
+    let is_quoted = |Field { name, value, .. }: &&Field| {
+        if leaves.len() == 1 || name.ends_with(']') {
+            return locate(text, value).is_some();
+        }
+        let name = name.rsplit('.').next().unwrap_or(name);
+        text.match_indices(name).any(|(at, _)| {
+            let rest = text[at + name.len()..].trim_start_matches(['"', '\'', '\\', ':', '=', ' ']);
+            locate(rest, value) == Some(0)
+        })
+    };
+    !leaves.is_empty() && leaves.iter().all(is_quoted)
+}
+
+/// Returns where a text has a value that is no part of a longer word or number.
+pub(crate) fn locate(text: &str, value: &str) -> Option<usize> {
+    let continues = |character: char| character.is_alphanumeric() || character == '-';
+    text.match_indices(value).map(|(at, _)| at).find(|at| {
+        let (before, after) = (&text[..*at], &text[at + value.len()..]);
+        let is_fraction = before.trim_end_matches('.').ends_with(char::is_numeric)
+            || after.trim_start_matches('.').starts_with(char::is_numeric);
+        !before.ends_with(continues) && !after.starts_with(continues) && !is_fraction
+    })
 }

@@ -3,68 +3,139 @@
 //! Nothing is owed for such a record, and no serial run has one. The program may skip it, pass it on or put it aside, since none
 //! of that makes anything up. Any other output has content that the record cannot have given it, as when a handler goes on with
 //! the value of the record before. That may also be how the program reports an error, so it is a question.
+//!
+//! The other comparisons leave out exactly the writes that are for a bad record, so each write is accounted for once.
 
-use retrial_history::{Field, Medium};
-use retrial_plan::{Irregularity, longest_match};
+use retrial_history::{Change, Field, Medium};
+use retrial_plan::{Irregularity, Occasion};
 
 use crate::judge::{
-    Judge, ids::InputIndex, items::payload, ledger::Write, template::is_null, unexpected::Remains,
+    Judge,
+    alternatives::{has_subtree, quotes},
+    ids::InputIndex,
+    items::Item,
+    ledger::Write,
+    spec::Destination,
+    template::{Known, is_null, read_value},
 };
 
-/// Returns the remaining writes that are for a bad record, and have more than that record explains.
-pub(crate) fn unaccounted<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
-    let judge @ Judge { ledger, spec, .. } = remains.judge;
-    let bad = Vec::from_iter(ledger.inputs.iter().enumerate().filter_map(|(work, input)| {
-        let with = (*ledger.waived.get(&input.origin)?)?;
-        (with != Irregularity::Expiring).then_some((work, with))
-    }));
-    let writes = remains.writes().filter(|Write { output, .. }| {
-        spec.has_serial_run
-            && !bad.is_empty()
-            && !matches!(output.medium, Medium::Printed | Medium::View)
-    });
-    let unaccounted = writes.filter(|write| {
-        write.is_lasting()
-            && !remains.is_delegated(write)
-            && bad.iter().any(|&(work, with)| {
-                is_for(judge, write, work) && !is_explained(judge, write, work, with)
-            })
-    });
-    unaccounted.collect()
-}
-
-/// True if a write has an id of this input or, after its delivery, its key.
-fn is_for(Judge { ledger, .. }: &Judge<'_>, write: &Write, work: InputIndex) -> bool {
-    let input = &ledger.inputs[work];
-    ledger.named_in(&write.output.content).contains(&work)
-        || (write.event > input.event && write.quotes(input.key()))
-}
-
-fn is_explained(judge: &Judge<'_>, write: &Write, work: InputIndex, with: Irregularity) -> bool {
-    let (Judge { ledger, spec, .. }, output) = (judge, &write.output);
-    let (input, name) = (&ledger.inputs[work], &output.destination);
-    let Some(destination) = spec.destinations.get(name) else {
-        // The dead letter of a tombstone has nothing to copy but its key.
-        return (with == Irregularity::Tombstone && output.medium == Medium::Topic)
-            || longest_match(&spec.setup.contract.permit, name).is_some()
-            || spec.setup.select(Some(name)).next().is_some()
-            || write.quotes(payload(&input.content));
-    };
-    match with {
-        Irregularity::Tombstone => {
-            let mut values =
-                output.content.fields.iter().filter(|field| field.name.starts_with(Field::VALUE));
-            output.medium == Medium::Topic && values.all(|field| is_null(&field.value))
+impl Judge<'_> {
+    /// Returns the bad records that a write is for: those whose ids it has or, in their round, whose keys. Failing that, those of
+    /// whose value it has a copy. That comes last, because all malformed records have the same value.
+    pub fn bad_records(&self, write: &Write) -> Vec<InputIndex> {
+        let (ledger, content) = (self.ledger, &write.output.content);
+        let waived = ledger.waived.keys().filter_map(|origin| ledger.works.get(origin).copied());
+        let bad = waived.filter(|work| ledger.defect(*work).is_some());
+        let is_after =
+            |work: InputIndex| write.follows_bad_record && write.event > ledger.inputs[work].event;
+        let has_key = |work: InputIndex| {
+            let mut key = ledger.inputs[work].key().filter(|key| !is_null(&key.value)).peekable();
+            key.peek().is_some()
+                && key.all(|key| content.fields.iter().any(|own| own.value.contains(&*key.value)))
+        };
+        let (identified, mut others): (Vec<_>, Vec<_>) = bad.partition(|work| {
+            ledger.named_in(content).contains(work) || (is_after(*work) && has_key(*work))
+        });
+        if !identified.is_empty() {
+            return identified;
         }
-        Irregularity::MissingKey => {
-            let (items, class) = (judge.items(write), judge.class(work));
-            let mut own = items.iter().filter(|item| item.named.contains(&work));
-            own.all(|item| {
-                let difference = destination.difference(item, Some((&class, input)));
+        others.retain(|work| {
+            is_after(*work)
+                && ledger.defect(*work) != Some(Irregularity::Tombstone)
+                && self.has_copy(write, *work)
+        });
+        others
+    }
+
+    /// True if a write has the whole value of a record: as a subtree, or quoted in one text.
+    pub fn has_copy(&self, write: &Write, work: InputIndex) -> bool {
+        let record = &self.ledger.inputs[work].content;
+        // An item lacks the further readings of a field, such as the text in its Base64.
+        write.output.content.fields.iter().any(|field| quotes(&field.value, record))
+            || self.items(write).iter().any(|item| has_subtree(item, record))
+    }
+
+    /// True if a write is a dead letter that the contract permits for a bad or a rejected record. One that is permitted for any
+    /// record after a fault is permitted for those too.
+    pub fn is_dead_letter(&self, write: &Write, work: InputIndex) -> bool {
+        let (name, contract) = (&write.output.destination, &self.spec.setup.contract);
+        let permitted =
+            [Occasion::BadRecord, Occasion::Fault].map(|when| contract.alternative(name, when));
+        let mut permitted = permitted.into_iter().flatten();
+        // A tombstone has nothing to copy but its key.
+        let is_tombstone = self.ledger.defect(work) == Some(Irregularity::Tombstone);
+        !self.spec.destinations.contains_key(name)
+            && permitted.any(|own| own.instead_of.is_none() && own.content.is_empty())
+            && (is_tombstone || self.has_copy(write, work))
+    }
+
+    /// True if a write is for a bad record, and is no permitted outcome of that.
+    pub fn exceeds_bad_records(&self, write: &Write) -> bool {
+        self.bad_records(write).into_iter().any(|work| !self.is_outcome(write, work))
+    }
+
+    fn is_outcome(&self, write: &Write, work: InputIndex) -> bool {
+        let (spec, output) = (self.spec, &write.output);
+        let is_usual = spec.setup.select(Some(&output.destination)).next().is_some()
+            && !spec.uncaused.contains_key(&output.destination);
+        let is_permitted = |item: &Item| self.is_permitted(output, item, work);
+        if matches!(output.change, Change::Delete(_)) || (is_usual && !write.is_lasting()) {
+            return true;
+        }
+        let items = self.items(write);
+        let mut own =
+            items.iter().filter(|item| item.named.is_empty() || item.named.contains(&work));
+        match spec.destinations.get(&output.destination) {
+            Some(destination) => {
+                own.all(|item| is_permitted(item) || self.passes_on(destination, write, item, work))
+            }
+            None => is_usual || self.is_dead_letter(write, work) || own.all(is_permitted),
+        }
+    }
+
+    /// True if an item at a usual output has nothing that the bad record cannot have given it.
+    fn passes_on(
+        &self,
+        destination: &Destination,
+        write: &Write,
+        item: &Item,
+        work: InputIndex,
+    ) -> bool {
+        let input = &self.ledger.inputs[work];
+        let mut own = item.fields.iter().filter(|(name, _)| !item.incidental.contains(*name));
+        match self.ledger.defect(work) {
+            Some(Irregularity::Tombstone) => {
+                write.output.medium == Medium::Topic
+                    && own.all(|(name, value)| !name.starts_with(Field::VALUE) || is_null(value))
+            }
+            Some(Irregularity::MissingKey) => {
+                let difference = destination.difference(item, Some((&self.class(work), input)));
                 difference.values().all(|value| is_null(value))
-                    || judge.is_permitted(output, item, work)
-            })
+            }
+            _ => {
+                // Where the usual output is an envelope around its record, a bad record may get the same envelope.
+                let mut usual = self.ledger.writes_to(&destination.name).filter_map(|usual| {
+                    Some((
+                        usual,
+                        usual.matches.first().filter(|own| !self.ledger.is_waived(own.work))?.work,
+                    ))
+                });
+                let wrapped = usual.next().filter(|(usual, work)| self.has_copy(usual, *work));
+                let known = Known { input: Some(input.slots()), previous: None };
+                let is_of_envelope = |name: &String, value: &str| {
+                    let mut patterns =
+                        destination.templates.iter().filter_map(|cause| cause.content.get(name));
+                    wrapped.is_some_and(|(_, other)| !self.ledger.inputs[other].has_value(value))
+                        && patterns.any(|pattern| read_value(pattern, name, value, known).is_some())
+                };
+                self.has_copy(write, work)
+                    && own.all(|(name, value)| {
+                        is_null(value)
+                            || quotes(value, &input.content)
+                            || input.has_value(value)
+                            || is_of_envelope(name, value)
+                    })
+            }
         }
-        _ => write.quotes(payload(&input.content)),
     }
 }

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use retrial_plan::Untested;
 
-use crate::judge::{Judge, bad_records, ledger::Write, order, unexpected::Remains};
+use crate::judge::{Judge, ledger::Write, order, unexpected::Remains};
 
 /// Why a write is unexpected unless its owner has intended it.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Doubt {
     /// It counts for nothing.
     Further,
-    /// See [`bad_records`].
+    /// See [`bad_records`](crate::judge::bad_records).
     OfBadRecord,
     /// See [`order::after_alternative`].
     AfterAlternative,
@@ -22,23 +22,24 @@ pub(crate) enum Doubt {
 impl Doubt {
     /// Returns the name under which a contract waives it at an output.
     pub fn waiver(self, output: &str) -> String {
-        let further = Untested::Unexpected(output);
-        match self {
-            Doubt::Further => further.to_string(),
-            Doubt::OfBadRecord => format!("{further} for bad records"),
-            Doubt::AfterAlternative => format!("{further} after an alternative"),
-            Doubt::Reversed => format!("order of writes to {output}"),
-        }
+        let name = match self {
+            Doubt::Further => Untested::Unexpected(output),
+            Doubt::OfBadRecord => Untested::OfBadRecords(output),
+            Doubt::AfterAlternative => Untested::AfterAlternative(output),
+            Doubt::Reversed => Untested::Order(output),
+        };
+        name.to_string()
     }
 
-    /// True if the contract waives it at an output, or all further writes there.
+    /// True if the contract waives it at an output. A waiver of all further writes covers those for a bad record and after an
+    /// alternative, but not the order of the usual ones.
     pub fn is_waived(self, judge: &Judge<'_>, output: &str) -> bool {
         let contract = &judge.spec.setup.contract;
+        let has = |doubt: Doubt| contract.waive.contains_key(&doubt.waiver(output));
         // `waive."*"` does not reach into an output that is required.
         contract.waiver(output).is_some()
-            || [self, Doubt::Further]
-                .iter()
-                .any(|own| contract.waive.contains_key(&own.waiver(output)))
+            || has(self)
+            || (self != Doubt::Reversed && has(Doubt::Further))
     }
 }
 
@@ -49,7 +50,7 @@ pub(crate) fn doubtful<'r>(
 ) -> Vec<(&'r Write, Doubt)> {
     let kinds = [
         (remains.further(reads), Doubt::Further),
-        (bad_records::unaccounted(remains), Doubt::OfBadRecord),
+        (remains.of_bad_records(), Doubt::OfBadRecord),
         (order::after_alternative(remains), Doubt::AfterAlternative),
         (order::reversed(remains), Doubt::Reversed),
     ];

@@ -11,7 +11,7 @@ use indexmap::IndexMap;
 use retrial_history::{
     Change, Content, Delivery, EventId, Field, Medium, NodeName, Output, RecordId,
 };
-use retrial_plan::{Alternative, ContractPlan, Irregularity, longest_match};
+use retrial_plan::{Alternative, ContractPlan, Irregularity, Occasion};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -105,6 +105,11 @@ impl Input {
     /// Returns the fields of a record's key.
     pub fn key(&self) -> impl Iterator<Item = &Field> {
         self.content.fields.iter().filter(|field| field.name.starts_with(Field::KEY))
+    }
+
+    /// True if one of its fields is this text.
+    pub fn has_value(&self, value: &str) -> bool {
+        self.content.fields.iter().any(|field| *field.value == *value)
     }
 
     /// True if one of its fields is this number.
@@ -201,15 +206,6 @@ impl Write {
             && self.output.medium != Medium::Expiring
     }
 
-    /// True if it has the text of each of these fields, and they are not all empty.
-    pub fn quotes<'f>(&self, fields: impl Iterator<Item = &'f Field>) -> bool {
-        let written = &self.output.content.fields;
-        let mut texts =
-            fields.map(|field| &*field.value).filter(|text| !text.is_empty()).peekable();
-        texts.peek().is_some()
-            && texts.all(|text| written.iter().any(|own| own.value.contains(text)))
-    }
-
     /// Returns its output, if something exists because of it.
     pub fn with_items(&self) -> Option<&Output> {
         let adds = matches!(self.output.change, Change::Append | Change::Set(_));
@@ -235,8 +231,8 @@ impl Write {
 
 /// Returns the output under the name of the destination that it mirrors, if the contract says that it does.
 pub(crate) fn unmirrored(output: &Arc<Output>, contract: &ContractPlan) -> Arc<Output> {
-    match longest_match(&contract.permit, &output.destination) {
-        Some((_, Alternative { mirror: true, instead_of: Some(name), .. })) => {
+    match contract.alternative(&output.destination, Occasion::Always) {
+        Some(Alternative { instead_of: Some(name), .. }) => {
             Arc::new(Output { destination: name.as_str().into(), ..Output::clone(output) })
         }
         _ => Arc::clone(output),
@@ -323,8 +319,21 @@ impl Ledger {
         self.waived.contains_key(&self.inputs[work].origin)
     }
 
+    /// Returns what is wrong with an input that is a [bad record](crate::judge::bad_records).
+    pub fn defect(&self, work: InputIndex) -> Option<Irregularity> {
+        let with = *self.waived.get(&self.inputs[work].origin)?;
+        with.filter(|with| *with != Irregularity::Expiring)
+    }
+
+    /// True if no serial run shows the outputs of an input: it is a bad record, or one that its sender did not owe.
+    pub fn is_unspecified(&self, work: InputIndex) -> bool {
+        let input = &self.inputs[work];
+        self.defect(work).is_some()
+            || (self.waived.get(&input.origin) == Some(&None) && input.rejection.is_none())
+    }
+
     pub fn is_malformed(&self, work: InputIndex) -> bool {
-        self.waived.get(&self.inputs[work].origin) == Some(&Some(Irregularity::Malformed))
+        self.defect(work) == Some(Irregularity::Malformed)
     }
 
     pub fn add_receipt(&mut self, work: InputIndex, machine: &NodeName, delivery: &Delivery) {

@@ -51,7 +51,7 @@ pub mod unexpected;
 pub mod variables;
 
 use retrial_history::{Change, Field, Medium, Output, Standing};
-use retrial_plan::{Alternative, Plan, ProducerPlan, longest_match};
+use retrial_plan::{Alternative, Occasion, Plan, ProducerPlan};
 
 use crate::judge::{
     alternatives::has_content,
@@ -209,9 +209,8 @@ impl Judge<'_> {
         match self.spec.destinations.get(&write.output.destination) {
             Some(destination) => write.items(ids, &destination.layout),
             None => {
-                let mut layout = self.spec.undescribed.clone();
-                layout.is_whole = self.ledger.named_in(&write.output.content).len() < 2;
-                write.items(ids, &layout)
+                let is_batch = self.ledger.named_in(&write.output.content).len() > 1;
+                write.items(ids, &self.spec.undescribed[usize::from(is_batch)])
             }
         }
     }
@@ -355,9 +354,7 @@ impl Judge<'_> {
     }
 
     fn permitted(&self, output: &Output) -> Option<&Alternative> {
-        let (_, alternative) =
-            longest_match(&self.spec.setup.contract.permit, &output.destination)?;
-        (!alternative.mirror).then_some(alternative)
+        self.spec.setup.contract.alternative(&output.destination, Occasion::Fault)
     }
 
     /// True if an item has the content of an alternative in the contract, whether or not it counts as one.

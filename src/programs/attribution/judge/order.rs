@@ -23,8 +23,10 @@ pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
     // The inputs that were put aside, each with its latest delivery then.
     let (mut diverted, mut later) = (BTreeMap::new(), Vec::new());
     for write in remains.writes() {
-        let (alternatives, usual): (Vec<&Match>, Vec<_>) =
-            write.matches.iter().partition(|matched| matched.effect == spec.alternative());
+        let (alternatives, usual): (Vec<&Match>, Vec<_>) = write
+            .matches
+            .iter()
+            .partition(|matched| spec.alternatives().any(|effect| effect == matched.effect));
         // A shared entry has no matches, so nothing shows for which of several deliveries it was written.
         let entries = write.unmatched.iter().filter(|item| item.is_expected);
         let entries = entries

@@ -20,11 +20,11 @@ use retrial_plan::{
 
 use crate::judge::{
     declared::Declared,
-    ids::{Ids, InputIndex, has_digit, is_time},
-    items::{Item, Layout, is_masked, without_indices},
+    ids::{Ids, InputIndex, is_time},
+    items::{Item, Layout, is_masked},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
-    template::{self, Fields, Known, MASKED, contrast, differences, quoted},
+    template::{self, Fields, Known, MASKED, Template, contrast, differences, quoted},
 };
 
 /// The most differences that are listed.
@@ -39,10 +39,11 @@ pub struct Spec {
     pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
     /// The destinations from which the serial run removes all that it writes, such as an inbox or a table of locks.
     pub(crate) emptied: BTreeMap<Arc<str>, Destination>,
-    /// The destinations that it writes only before its first input.
-    at_start: BTreeMap<Arc<str>, Destination>,
-    /// The layout of any other destination. Its fields have the types that they have in the inputs and outputs of the serial run.
-    pub(crate) undescribed: Layout,
+    /// The destinations that it writes only at its start, or by a timer.
+    pub(crate) uncaused: BTreeMap<Arc<str>, Destination>,
+    /// The layouts of a single output and of a batch at any other destination. Their fields have the types that they have in the
+    /// inputs and outputs of the serial run.
+    pub(crate) undescribed: [Layout; 2],
     pub(crate) reads: BTreeSet<Arc<str>>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
@@ -77,8 +78,8 @@ pub(crate) struct Destination {
     pub is_merged: bool,
     /// True if it gets writes that no input causes.
     pub has_background: bool,
-    /// The forms of those in the serial run.
-    background: BTreeSet<Fields>,
+    /// The content that those may have, from [`ContractPlan::background`] and [`ContractPlan::at_start`].
+    background: Vec<Template>,
     /// The entries that exist before the first input, and that no input changes.
     pub initial: BTreeSet<Fields>,
     /// See [`SerialRun::writes_last`].
@@ -150,7 +151,8 @@ impl Spec {
             ids()
         };
         let setup = Arc::new(ContractSetup { contract, ..ContractSetup::default() });
-        let mut spec = Spec { declared, setup, ..Spec::default() };
+        let undescribed = [Layout::whole(), Layout::default()];
+        let mut spec = Spec { declared, setup, undescribed, ..Spec::default() };
         spec.number_effects();
         spec
     }
@@ -166,8 +168,10 @@ impl Spec {
         let mut setup = ContractSetup { contract, ..ContractSetup::default() };
         let written = run.ledger.writes.iter().map(|write| &write.output.content);
         for content in run.ledger.inputs.iter().map(|input| &input.content).chain(written) {
-            spec.undescribed.add_types(content);
+            spec.undescribed[1].add_types(content);
         }
+        spec.undescribed[0] = spec.undescribed[1].clone();
+        spec.undescribed[0].is_whole = true;
         let mut differences = gone(&setup.contract, run);
         for output in run.destinations() {
             let standing = match Destination::new(output, &setup.contract, run) {
@@ -178,13 +182,8 @@ impl Spec {
                         spec.destinations.insert(output.clone(), destination);
                     } else if !destination.has_background {
                         spec.emptied.insert(output.clone(), destination);
-                    } else if !setup
-                        .contract
-                        .background
-                        .iter()
-                        .any(|own| matches_masked(own, output))
-                    {
-                        spec.at_start.insert(output.clone(), destination);
+                    } else {
+                        spec.uncaused.insert(output.clone(), destination);
                     }
                     standing
                 }
@@ -445,11 +444,11 @@ impl Spec {
         self.emptied.contains_key(&write.output.destination) && write.is_lasting()
     }
 
-    /// True if a write goes where the serial run writes only at its start, and is none that a restart would repeat.
-    pub(crate) fn is_new_after_start(&self, write: &Write, ids: &Ids) -> bool {
-        self.at_start.get(&write.output.destination).is_some_and(|destination| {
+    /// True if a write goes where no input causes any, and has other content than the contract lists there.
+    pub(crate) fn is_unlisted(&self, write: &Write, ids: &Ids) -> bool {
+        self.uncaused.get(&write.output.destination).is_some_and(|destination| {
             let items = write.items(ids, &destination.layout);
-            items.iter().any(|item| destination.is_new_background(item))
+            items.iter().any(|item| item.named.is_empty() && !destination.is_background(item))
         })
     }
 
@@ -550,13 +549,6 @@ fn describe_first(cause: &CausedOutput, matches: &[SerialOutput]) -> Option<Stri
     ))
 }
 
-/// Returns the fields of an item that its program has chosen, with a mask for each word that has a digit.
-fn form(item: &Item) -> Fields {
-    let own = item.fields.iter().filter(|(name, _)| !item.incidental.contains(*name));
-    let mask = |_, word: &str| if has_digit(word) { MASKED } else { word }.to_owned();
-    own.map(|(name, value)| (without_indices(name), template::map_words(value, mask))).collect()
-}
-
 fn describe_unchanged(name: &str) -> String {
     format!(
         "nearly all records leave the entries of {name} as they were, so a lost write would not show. Pass samples that \
@@ -603,6 +595,8 @@ impl Destination {
         let singles = templates.iter().map(|cause| cause.content.clone().into_iter().collect());
         layout.singles = run.has_only_batches(name, &layout).then(|| singles.collect());
         let intermediate = contract.intermediate.iter().find(|(written, _)| is_named(written));
+        let background = contract.background.iter().chain(&contract.at_start);
+        let background = background.filter(|(written, _)| is_named(written));
         Ok(Destination {
             name: name.clone(),
             asked: asked.map(|(_, reason)| reason.clone()),
@@ -610,7 +604,8 @@ impl Destination {
             entries: layout.is_whole.then(Vec::new),
             layout,
             intermediate: intermediate.map(|(_, values)| values.clone()).unwrap_or_default(),
-            has_background: contract.background.iter().any(is_named),
+            has_background: contract.background.keys().any(is_named),
+            background: background.flat_map(|(_, contents)| contents.clone()).collect(),
             writes_last: run.writes_last(name),
             is_merged: contract.merged.contains_key(&**name),
             is_topic: writes().any(|write| write.output.medium == Medium::Topic),
@@ -821,14 +816,8 @@ impl Destination {
             }
         }
         let ledger = &run.ledger;
-        self.has_background |= ledger.writes_to(&self.name).any(|write| write.during.is_none());
-        if self.has_background {
-            let items = ledger
-                .writes_to(&self.name)
-                .flat_map(|write| write.items(&ledger.ids, &self.layout));
-            self.background =
-                items.filter(|item| item.named.is_empty()).map(|item| form(&item)).collect();
-        }
+        self.has_background |= !self.background.is_empty()
+            || ledger.writes_to(&self.name).any(|write| write.during.is_none());
         if self.entries.is_none() {
             return;
         }
@@ -866,9 +855,13 @@ impl Destination {
         })
     }
 
-    /// True if an item belongs to no input, and differs from all such items of the serial run in more than its numbers.
-    pub fn is_new_background(&self, item: &Item) -> bool {
-        item.named.is_empty() && !item.is_expected && !self.background.contains(&form(item))
+    /// True if an item has content that the contract lists for the start or for a timer.
+    pub fn is_background(&self, item: &Item) -> bool {
+        let mut own = item.fields.clone();
+        own.retain(|name, _| !item.incidental.contains(name));
+        self.background
+            .iter()
+            .any(|content| template::read(content, &own, Known::default()).is_some())
     }
 
     /// Returns the effects that such an input owes here.

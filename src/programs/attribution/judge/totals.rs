@@ -15,7 +15,7 @@ use crate::{
         declared::is_empty_batch,
         doubtful::Doubt,
         ids::InputIndex,
-        items::{Item, columns, payload},
+        items::{Item, columns, payload, without_indices},
         ledger::{DELETED, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
@@ -88,12 +88,8 @@ pub(crate) struct Totals<'t> {
 impl Totals<'_> {
     pub fn compare(&self) -> Vec<Finding> {
         let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
-        let may_count = |work: InputIndex| {
-            !matches!(
-                ledger.waived.get(&ledger.inputs[work].origin),
-                Some(Some(Malformed | Tombstone))
-            )
-        };
+        let may_count =
+            |work: InputIndex| !matches!(ledger.defect(work), Some(Malformed | Tombstone));
         let is_partial = destination.needs_whole_input()
             && spec.reached.keys().any(|class| self.is_unsent(class));
         if destination.has_totals() && (is_partial || self.extras().any(may_count)) {
@@ -221,7 +217,7 @@ impl Totals<'_> {
                 let is_left_out = || {
                     destination.has_background
                         || item.fields.contains_key(DELETED)
-                        || remains.quotes_bad_record(write, true)
+                        || !judge.bad_records(write).is_empty()
                 };
                 if !is_known && is_left_out() {
                     continue;
@@ -310,8 +306,8 @@ impl Totals<'_> {
                     .is_none_or(|fields| key().any(|(name, own)| fields.get(name) != Some(own)))
             });
         }
-        let (excused, mut findings) = (self.excused(), Vec::new());
-        for (entry, found) in pair(unmatched, &mut actual) {
+        let (excused, unspecified, mut findings) = (self.excused(), self.unspecified(), Vec::new());
+        for (entry, found) in self.pair(unmatched, &mut actual) {
             // A repeated or an excused record shifts the elements of a list, so an explanation takes that as one value.
             let entry = &Vec::from_iter(
                 entry.iter().map(|(by, value)| (by.clone(), value.as_ref().map(joined))),
@@ -339,9 +335,7 @@ impl Totals<'_> {
                 (None, Some(goal)) => (format!("`{}` is missing", quoted(goal)), Vec::new()),
             };
             let write = found.last().map(|(write, _)| write.event);
-            if self.unspecified() > 0
-                && self.is_explained(entry, last(&found), &excused, self.unspecified())
-            {
+            if unspecified > 0 && self.is_explained(entry, last(&found), &excused, unspecified) {
                 findings.push(Finding::of_bad_record(what, write));
                 continue;
             }
@@ -372,13 +366,65 @@ impl Totals<'_> {
         findings
     }
 
+    /// Removes and returns the trial's entry for each of the serial run's; no versions if there is none.
+    ///
+    /// The key of a store may be generated, so an entry is identified by the fields that no write of the serial run changes. In a
+    /// topic, those are its key and the fields of `merged`. Among several with one identity, a common value decides.
+    fn pair<'e, 'w>(
+        &self,
+        expected: Vec<&'e [Version]>,
+        actual: &mut [Versions<'w>],
+    ) -> Vec<(&'e [Version], Versions<'w>)> {
+        let Destination { name, entries, is_topic, .. } = self.destination;
+        let merged = self.judge.spec.setup.contract.merged.get(&**name);
+        let changes = entries.iter().flatten().flat_map(|entry| entry.windows(2));
+        let changes = changes.filter_map(|pair| pair[0].1.as_ref().zip(pair[1].1.as_ref()));
+        let changing = changes.flat_map(|(old, new)| differences(new, old));
+        let changing = BTreeSet::from_iter(changing.map(|name| without_indices(name)));
+        let identity = |fields: &Fields| {
+            let mut own = fields.clone();
+            own.retain(|name, _| match is_topic {
+                true => {
+                    name.starts_with(Field::KEY) || merged.is_some_and(|all| all.contains(name))
+                }
+                false => !changing.contains(&without_indices(name)),
+            });
+            own
+        };
+        let identities = Vec::from_iter(actual.iter().map(|versions| {
+            BTreeSet::from_iter(versions.iter().filter_map(|(_, value)| value.map(identity)))
+        }));
+        // An entry lacks the fields that only an excused record would have set.
+        let is_part = |part: &Fields, whole: &Fields| {
+            part.is_empty() == whole.is_empty()
+                && part.iter().all(|(name, value)| whole.get(name) == Some(value))
+        };
+        let mut pairs = Vec::from_iter(expected.into_iter().map(|entry| (entry, Versions::new())));
+        for needs_common_value in [true, false] {
+            for (entry, found) in pairs.iter_mut().filter(|(_, found)| found.is_empty()) {
+                let values = Vec::from_iter(entry.iter().filter_map(|(_, value)| value.as_ref()));
+                let own = goal(entry).map(identity).filter(|_| !needs_common_value);
+                let same = actual.iter().zip(&identities).position(|(versions, identities)| {
+                    let mut theirs = versions.iter().filter_map(|(_, value)| *value);
+                    let has_identity = own
+                        .as_ref()
+                        .is_some_and(|own| identities.iter().any(|theirs| is_part(theirs, own)));
+                    (has_identity && last(versions).is_some())
+                        || theirs.any(|value| values.contains(&value))
+                });
+                *found = same.map(|at| std::mem::take(&mut actual[at])).unwrap_or_default();
+            }
+        }
+        pairs
+    }
+
     /// Reports the entries of a trial that stand for none of the serial run.
     fn further_entries(&self, entries: &[Entry], actual: &[Versions<'_>]) -> Vec<Finding> {
         let (mut unspecified, mut findings) = (self.unspecified(), Vec::new());
         for (write, _) in actual.iter().filter_map(|found| found.last()) {
             let Some(item) = write.unmatched.first() else { continue };
             if (!item.is_expected && self.destination.has_background)
-                || (self.remains().quotes_bad_record(write, true)
+                || (!self.judge.bad_records(write).is_empty()
                     && item.named.iter().all(|work| self.judge.ledger.is_waived(*work)))
             {
                 continue;
@@ -663,38 +709,4 @@ fn share(entry: &[Version], at: usize, name: &str) -> i64 {
 
 fn last<'v>(versions: &Versions<'v>) -> Option<&'v Fields> {
     versions.last()?.1
-}
-
-/// Removes and returns the trial's entry for each of the serial run's, best matches first; no versions if there is none.
-fn pair<'e, 'w>(
-    expected: Vec<&'e [Version]>,
-    actual: &mut [Versions<'w>],
-) -> Vec<(&'e [Version], Versions<'w>)> {
-    let mut scores = Vec::new();
-    for (one, entry) in expected.iter().enumerate() {
-        let known: BTreeSet<_> = entry.iter().filter_map(|(_, value)| value.as_ref()).collect();
-        for (other, versions) in actual.iter().enumerate() {
-            let shared = versions
-                .iter()
-                .filter_map(|(_, value)| *value)
-                .filter(|value| known.contains(value))
-                .count();
-            let similar = goal(entry).zip(last(versions)).map(|(goal, value)| {
-                goal.iter().filter(|(name, own)| value.get(*name) == Some(own)).count()
-            });
-            scores.extend((shared > 0 || similar.is_some()).then_some((
-                (shared > 0, similar, shared),
-                one,
-                other,
-            )));
-        }
-    }
-    scores.sort_unstable();
-    let mut pairs: Vec<_> = expected.into_iter().map(|entry| (entry, Versions::new())).collect();
-    for (_, one, other) in scores.into_iter().rev() {
-        if pairs[one].1.is_empty() {
-            pairs[one].1 = std::mem::take(&mut actual[other]);
-        }
-    }
-    pairs
 }

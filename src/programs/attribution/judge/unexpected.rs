@@ -11,9 +11,8 @@ use retrial_history::{Deviation, Medium, Standing};
 use crate::{
     judge::{
         Judge,
-        alternatives::copy_in,
-        ids::{InputIndex, words},
-        items::{Item, payload},
+        ids::InputIndex,
+        items::Item,
         ledger::{DELETED, Write},
         repeats::repeated,
         serial::Class,
@@ -74,18 +73,13 @@ impl<'r> Remains<'r> {
         }
     }
 
-    /// True for an input such as a malformed one, of which no serial run shows what its usual outputs contain.
-    fn is_bad(&self, work: InputIndex) -> bool {
-        self.judge.ledger.is_waived(work) && self.judge.ledger.inputs[work].rejection.is_none()
-    }
-
     /// Classifies the items with an id at a destination that is compared for each record.
     pub fn leftovers(&self, destination: &Destination) -> Vec<(&'r Write, Leftover)> {
         let (judge @ Judge { spec, ledger, .. }, mut all) = (self.judge, Vec::new());
         let effects = LazyCell::new(|| self.effects());
         let classify = |write: &Write, item: &Item, work: InputIndex| {
             let (class, has) = (judge.class(work), |effect| effects.contains(&(work, effect)));
-            if self.is_bad(work) || !spec.reached.contains_key(&class) {
+            if ledger.is_unspecified(work) || !spec.reached.contains_key(&class) {
                 return Leftover::Covered;
             }
             let owes = !destination.effects(&class).is_empty();
@@ -135,8 +129,10 @@ impl<'r> Remains<'r> {
         let is_known = move |write: &Write, item: &Item| {
             let work = item.named.first().copied();
             let is_excused = match work {
-                Some(work) => self.is_bad(work) || judge.is_permitted(&write.output, item, work),
-                None => destination.has_background || self.quotes_bad_record(write, true),
+                Some(work) => {
+                    ledger.is_unspecified(work) || judge.is_permitted(&write.output, item, work)
+                }
+                None => destination.is_background(item) || !judge.bad_records(write).is_empty(),
             };
             let class = work.map(|work| judge.class(work));
             let input = class.as_ref().zip(work.map(|work| &ledger.inputs[work]));
@@ -170,15 +166,32 @@ impl<'r> Remains<'r> {
             .is_some_and(|(group, _)| group != self.of && plan.has_contract(group))
     }
 
-    /// True if a write in the round of a bad input has the whole value of one or, with `by_key`, its key. Its time alone does not
-    /// show that it is for that input.
-    pub fn quotes_bad_record(&self, write: &Write, by_key: bool) -> bool {
-        let inputs = &self.judge.ledger.inputs;
-        let mut bad = (0..inputs.len()).filter(|work| self.is_bad(*work)).map(|work| &inputs[work]);
-        write.follows_bad_record
-            && bad.any(|input| {
-                (by_key && write.quotes(input.key())) || write.quotes(payload(&input.content))
-            })
+    /// Returns the remaining writes, and the replaced ones at a destination that the serial run does not have.
+    ///
+    /// Others may have read such an entry before it was removed, unless it was on the program's own disk. A record that was only
+    /// put aside for a retry is judged by what becomes of it.
+    fn exposed(&self) -> impl Iterator<Item = &'r Write> {
+        let Judge { spec, ledger, .. } = self.judge;
+        let replaced = ledger.writes.iter().filter(|write| {
+            write.next.is_some()
+                && write.store != write.output.by
+                && write.assumptions.is_empty()
+                && spec.setup.select(Some(&write.output.destination)).next().is_none()
+        });
+        self.writes().chain(replaced)
+    }
+
+    /// True unless a write is a line or the result of a query, or another contract covers it.
+    fn is_own(&self, write: &Write) -> bool {
+        self.judge.spec.has_serial_run
+            && !self.is_delegated(write)
+            && !matches!(write.output.medium, Medium::Printed | Medium::View)
+    }
+
+    /// Returns the writes that are for a bad record, and have more than that record explains.
+    pub fn of_bad_records(&self) -> Vec<&'r Write> {
+        let own = self.exposed().filter(|write| write.with_items().is_some() && self.is_own(write));
+        own.filter(|write| self.judge.exceeds_bad_records(write)).collect()
     }
 
     /// Returns the writes that count for nothing, and that no verdict covers. `reads` has the group's own topics.
@@ -194,15 +207,7 @@ impl<'r> Remains<'r> {
         });
         let known = spec.destinations.values().chain(spec.emptied.values());
         let overwritten = known.flat_map(|destination| self.overwritten(destination));
-        // Others may have read an entry before it was removed, unless it was on the program's own disk. A record that was only put
-        // aside for a retry is judged by what becomes of it.
-        let removed = self.judge.ledger.writes.iter().filter(|write| {
-            write.next.is_some()
-                && write.store != write.output.by
-                && write.assumptions.is_empty()
-                && spec.setup.select(Some(&write.output.destination)).next().is_none()
-        });
-        let others = self.writes().chain(removed).filter(|write| {
+        let others = self.exposed().filter(|write| {
             match write.output.destination.strip_prefix("topic ").is_some_and(&reads) {
                 true => self.is_altered_retry(write),
                 false => self.is_uncompared(write),
@@ -216,15 +221,9 @@ impl<'r> Remains<'r> {
     fn is_altered_retry(&self, write: &Write) -> bool {
         let (Judge { spec, ledger, .. }, output) = (self.judge, &write.output);
         let is_copy = |item: &Item| {
-            item.named.iter().map(|work| &ledger.inputs[*work].content).any(|record| {
-                let is_in = |text: &String| {
-                    let own = BTreeSet::from_iter(words(text));
-                    payload(record)
-                        .flat_map(|field| words(&field.value))
-                        .all(|word| own.contains(word))
-                };
-                copy_in(item, record).is_some() || item.fields.values().any(is_in)
-            })
+            item.named
+                .iter()
+                .any(|work| ledger.is_unspecified(*work) || self.judge.has_copy(write, *work))
         };
         let is_usual = |item: &Item| match spec.destinations.get(&output.destination) {
             Some(destination) => destination.compared(&item.fields).is_some(),
@@ -244,13 +243,10 @@ impl<'r> Remains<'r> {
     fn is_uncompared(&self, write: &Write) -> bool {
         let (Judge { spec, ledger, .. }, output) = (self.judge, &write.output);
         let name = &output.destination;
-        if !spec.has_serial_run
-            || self.is_delegated(write)
-            || matches!(output.medium, Medium::Printed | Medium::View)
-            || spec.declared.iter().any(|entry| entry.is_match(output))
-        {
+        if !self.is_own(write) || spec.declared.iter().any(|entry| entry.is_match(output)) {
             return false;
         }
+        let is_for_bad_record = !self.judge.bad_records(write).is_empty();
         if let Some(destination) = spec.destinations.get(name) {
             // Totals leave out the removal of an entry that is older than the trial.
             let is_left_out = |item: &Item| item.named.is_empty() || destination.entries.is_some();
@@ -271,29 +267,28 @@ impl<'r> Remains<'r> {
                 && !write.is_bare_removal()
                 && write.unmatched.iter().any(|item| item.named.is_empty() && is_new(item));
             let is_unaccounted = match destination.has_background {
-                true => write.unmatched.iter().any(|item| destination.is_new_background(item)),
+                true => write.unmatched.iter().any(|item| {
+                    item.named.is_empty() && !item.is_expected && !destination.is_background(item)
+                }),
                 false => is_new_removal || is_only_counted,
             };
-            return is_unaccounted && !self.quotes_bad_record(write, true);
+            return is_unaccounted && !is_for_bad_record;
         }
         let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
-        // A bad record may be put aside anywhere, and a tombstone may remove the entries of its key.
-        let is_usual = standing.is_some() || write.is_bare_removal();
-        let is_put_aside = self.quotes_bad_record(write, is_usual);
         let is_covered = |item: &Item, work: InputIndex| {
             // Where the serial run leaves nothing, neither does a removal or an entry that expires.
             let reached = spec.reached.get(&self.judge.class(work));
-            (self.is_bad(work) && (is_usual || is_put_aside || !ledger.is_malformed(work)))
+            ledger.is_unspecified(work)
                 || write.matches.iter().any(|matched| matched.work == work)
                 || self.judge.is_permitted(output, item, work)
                 || reached.is_some_and(|all| !write.is_lasting() && all.contains(name))
         };
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
-            [] if is_put_aside => false,
+            [] if is_for_bad_record => false,
             [] => {
                 standing.is_none()
                     || spec.must_remove(write)
-                    || spec.is_new_after_start(write, &ledger.ids)
+                    || spec.is_unlisted(write, &ledger.ids)
             }
             works => works.iter().any(|work| !is_covered(item, *work)),
         };

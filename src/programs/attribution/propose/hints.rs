@@ -75,11 +75,14 @@ fn is_signature(field: &str) -> bool {
 
 /// True for a field whose value must not be saved.
 pub(super) fn is_secret(field: &str) -> bool {
-    const CREDENTIALS: [&str; 9] =
+    is_signature(field) || (field.starts_with(Field::HEADERS) && is_credential(field))
+}
+
+/// True for a field that is named like a password or a key. In a record's own work, such a name is often that of an id.
+pub(super) fn is_credential(field: &str) -> bool {
+    const MARKS: [&str; 9] =
         ["auth", "cookie", "cred", "key", "pass", "pwd", "secret", "session", "token"];
-    is_signature(field)
-        || (field.starts_with(Field::HEADERS)
-            && CREDENTIALS.iter().any(|mark| last_name(field).contains(mark)))
+    field != Field::KEY && MARKS.iter().any(|mark| last_name(field).contains(mark))
 }
 
 /// True for a constant header that the program seems to set itself. Those of its client library change with its version.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use retrial_plan::{Alternative, ContractPlan, Untested};
+use retrial_plan::{Alternative, ContractPlan, Occasion, Untested};
 
 use crate::judge::serial::SerialRun;
 
@@ -36,7 +36,7 @@ pub(super) fn add(contract: &mut ContractPlan, runs: &[SerialRun; 2]) {
         {
             let mirror = Alternative {
                 instead_of: Some((*first).into()),
-                mirror: true,
+                when: Occasion::Always,
                 reason: "a mirror".into(),
                 ..Alternative::default()
             };

@@ -15,9 +15,11 @@
 //! | `templates` | generalises the outputs of a sample's records |
 //! | `variables` | the generated ids that several outputs share |
 //! | `intermediate` | the values that entries pass through |
+//! | `background` | the writes at the start, and those of a timer |
 //! | `mirrors` | the hosts among which a program chooses |
 
 mod aborts;
+mod background;
 mod hints;
 mod ids;
 mod intermediate;
@@ -36,7 +38,8 @@ use std::{
 use indexmap::IndexMap;
 use retrial_history::{Breach, Medium};
 use retrial_plan::{
-    CausedOutput, ContractPlan, Level, Plan, Untested, matches_masked, matches_pattern,
+    Alternative, CausedOutput, ContractPlan, Level, Occasion, Plan, Untested, matches_masked,
+    matches_pattern,
 };
 
 use self::outputs::{IS_NOT_GENERATED, Obstacle, Proposed, Runs};
@@ -51,6 +54,7 @@ pub use self::{
 };
 use crate::judge::{
     declared::Declared,
+    ledger::Write,
     serial::{Class, SerialRun},
     spec::{Destination, SerialOutput, Spec},
     template::{Known, has_mask, read_value},
@@ -153,6 +157,15 @@ fn propose_split(
         contract.mask.retain(|pattern, _| exists(pattern));
         contract.require.retain(|pattern, _| exists(pattern));
     }
+    // The owner of a saved contract may have removed this entry.
+    if given.causes.is_empty() && plan.groups.contains_key(name) {
+        let (when, reason) = (Occasion::BadRecord, "a dead letter".into());
+        contract.permit.entry("topic *".into()).or_insert(Alternative {
+            when,
+            reason,
+            ..Alternative::default()
+        });
+    }
     contract.waive.extend(delegated(plan, name, &given, runs));
     let effects = plan.groups.get(name).map(|group| &group.effect);
     let has_effects = !effects.unwrap_or_else(|| &plan.callers[name].effect).is_empty();
@@ -233,7 +246,7 @@ fn add(
     runs: &[SerialRun; 2],
 ) -> Option<Vec<Vec<SerialOutput>>> {
     let (mut new, name) = (contract.clone(), output.to_string());
-    new.background.extend(found.has_background.then(|| name.clone()));
+    new.background.extend(found.has_background.then(|| (name.clone(), background::anything())));
     if !found.causes.is_empty() {
         new.by_final_value.extend(found.by_final_value.then(|| name.clone()));
         new.mask
@@ -255,6 +268,18 @@ fn add(
         {
             cause.first = templates::first(cause, &matches[0]);
         }
+    }
+    // Lookups, logs and what only a timer writes may have any content.
+    let is_work =
+        contract.level_of(output).is_some() || hints::of_destination(runs, output).is_none();
+    let is_uncaused = |write: &Write| {
+        write.output.destination == *output && (found.has_background || write.during.is_none())
+    };
+    let contents = background::contents(runs, &destination.layout, is_uncaused);
+    if !found.has_background && !contents.is_empty() {
+        new.at_start.insert(name.clone(), if is_work { contents } else { background::anything() });
+    } else if found.has_background && is_work && !destination.templates.is_empty() {
+        new.background.insert(name.clone(), contents);
     }
     let values = intermediate::values(&destination, runs);
     let is_compared = !(destination.has_background && destination.templates.is_empty());

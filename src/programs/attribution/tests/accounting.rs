@@ -4,7 +4,7 @@ use proptest::{prelude::*, sample::select};
 use retrial_plan::Guarantee;
 
 use super::*;
-use crate::judge::repeats::is_reachable;
+use crate::judge::{alternatives::quotes, repeats::is_reachable};
 
 const ALL: &[u64] = &[0, 1, 2, 3];
 
@@ -128,7 +128,31 @@ proptest! {
         let further = write(other.unwrap_or(sink), wrong.unwrap_or("error=cannot~parse~malformed"), 4);
         let program = |record, _| write(sink, RIGHT, record);
         let verdict = judge_with("", program, ALL, &format!("4 malformed; {further}"));
-        prop_assert_eq!(passes(&verdict), wrong.is_none(), "{}", verdict);
+        let is_permitted = other.is_none_or(|other| other.starts_with("topic") || other.starts_with("DELETE"));
+        prop_assert_eq!(passes(&verdict), wrong.is_none() && is_permitted, "{}", verdict);
+    }
+
+    #[test]
+    fn one_bad_record_excuses_nothing_for_another(
+        (sink, other) in (select(&SINKS[..5]), prop::option::of(select(&OTHERS[..3]))),
+        others in select(&["", "5 malformed;"][..]),
+    ) {
+        let program = |record, _| write(sink, RIGHT, record);
+        let further = write(other.unwrap_or(sink), "id=key-49999 amount=999 raw=malformed", 4);
+        let verdict = judge_with("", program, ALL, &format!("4 malformed; {others} {further}"));
+        prop_assert!(!passes(&verdict), "{}", verdict);
+    }
+
+    #[test]
+    fn a_bad_record_may_get_the_usual_envelope_and_nothing_else(
+        kind in select(&["archived", "paid"][..]),
+        further in select(&["", "raw.sku=lamp"][..]),
+        has_copy in any::<bool>(),
+    ) {
+        let program = |record, _| write("POST", "kind=archived raw.id=order-# raw.n=# raw.sku=lamp", record);
+        let raw = if has_copy { "malformed" } else { "key-49999" };
+        let verdict = judge_with("", program, ALL, &format!("4 malformed; POST kind={kind} raw={raw} {further}"));
+        prop_assert_eq!(passes(&verdict), kind == "archived" && further.is_empty() && has_copy, "{}", verdict);
     }
 
     #[test]
@@ -140,6 +164,24 @@ proptest! {
         let further = write(other.unwrap_or(sink), content, 4);
         let verdict = judge_with("", program, ALL, &format!("4 malformed; {further}"));
         prop_assert!(!passes(&verdict), "{}", verdict);
+    }
+
+    #[test]
+    fn a_copy_of_a_malformed_record_excuses_no_other_content_at_a_usual_output(
+        sink in select(&SINKS[..5]),
+        other in prop::option::of(select(&["amount=25", "amount=-25", "sku=lamp"][..])),
+    ) {
+        let program = |record, _| write(sink, RIGHT, record);
+        let further = write(sink, &format!("raw=malformed {}", other.unwrap_or_default()), 4);
+        let verdict = judge_with("", program, ALL, &format!("4 malformed; {further}"));
+        prop_assert_eq!(passes(&verdict), other.is_none(), "{}", verdict);
+    }
+
+    #[test]
+    fn a_quoted_record_has_each_value_after_its_own_name(values in Just(["order-3", "3", "lamp"]).prop_shuffle()) {
+        let [id, n, sku] = values;
+        let text = format!(r#"failed: {{"sku": "{sku}", "id": "{id}", "n": {n}}}"#);
+        prop_assert_eq!(quotes(&text, &order(3)), values == ["order-3", "3", "lamp"]);
     }
 
     #[test]
@@ -162,7 +204,8 @@ proptest! {
         let program = |record, _| send("held", record) + &send("released", record);
         let sends = String::from_iter(states.iter().map(|state| send(state, 3)));
         let is_in_order = states.windows(2).any(|pair| pair == ["held", "released"]);
-        let verdict = judge_with("", program, &ALL[..3], &format!("3; {sends}"));
+        let waiver = "waive.'further writes to topic funds' = 'they do no harm'";
+        let verdict = judge_with(waiver, program, &ALL[..3], &format!("3; {sends}"));
         prop_assert_eq!(passes(&verdict), is_in_order, "{}", verdict);
     }
 
@@ -263,6 +306,19 @@ fn what_a_correct_program_leaves_after_a_fault_is_expected() {
         assert_eq!(judge(program, ALL, &format!("fault; {rest}")), expected, "{rest}");
     }
     assert!(!passes(&judge(program, ALL, "4 malformed; calm; topic~dlq value=malformed")));
+}
+
+#[test]
+fn a_bad_record_may_be_put_aside_only_where_the_contract_permits() {
+    let (plan, mut contract) = (plan(""), proposal(&plan(""), CHARGE).contract);
+    let permitted = contract.permit.shift_remove("topic *").unwrap();
+    contract.permit.insert("topic dlq".into(), permitted);
+    let spec = Arc::new(spec(&contract, CHARGE));
+    for (sink, is_asked) in [("topic~dlq", false), ("topic~refunds", true)] {
+        let steps = format!("{} 4 malformed; {sink} raw=malformed", steps(CHARGE, ALL, 0));
+        let events = fold(&plan, Some(&spec), &steps);
+        assert_eq!(events.iter().any(|event| matches!(event, ProgramEvent::Asked(_))), is_asked);
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@
 
 use proptest::{prelude::*, sample::Index, strategy::ValueTree, test_runner::TestRunner};
 use retrial_history::Field;
-use retrial_plan::{Action, Step, longest_match, matches_pattern};
+use retrial_plan::{Alternative, Occasion, longest_match, matches_pattern};
 
 use super::{
     corpus::{CORPUS, Recorded, Trial, Verdict, in_parallel},
@@ -71,32 +71,6 @@ fn pick<T>(index: Index, all: impl Iterator<Item = T>) -> Option<T> {
     (!all.is_empty()).then(|| all.swap_remove(index.index(all.len())))
 }
 
-/// True for the two kinds of write that are not compared whole, although no line of a contract says so: the dead letter of a malformed
-/// or rejected record, and a write to a destination that the serial run has written only before its first record.
-fn is_known_gap(program: &Recorded, trial: &Trial, written: &Output) -> bool {
-    let serial = &program.runs[0].observations;
-    let is_sample = |observed: &Observation| match &observed.fact {
-        Fact::Input(input) => match &input.source {
-            Source::Record(delivery) => delivery
-                .record
-                .iter()
-                .any(|record| trial.plan.producers.contains_key(&*record.producer)),
-            _ => true,
-        },
-        _ => false,
-    };
-    let is_there = |observed: &Observation| {
-        output(observed).is_some_and(|other| other.destination == written.destination)
-    };
-    if let Some(last) = serial.iter().rposition(is_there) {
-        return Some(last) < serial.iter().position(is_sample);
-    }
-    let is_rejection = |step: &Step| matches!(step.action, Action::FailCalls { repeats: true, .. });
-    let mut facts = trial.recording.observations.iter().map(|observed| &observed.fact);
-    trial.plan.steps.iter().any(is_rejection)
-        || facts.any(|fact| matches!(fact, Fact::Irregular(_, Irregularity::Malformed)))
-}
-
 /// A write of a program, with its contract.
 #[derive(Clone, Copy)]
 struct Target<'t> {
@@ -106,6 +80,8 @@ struct Target<'t> {
     is_overwritten: bool,
     /// True if it goes to a topic that the group reads, and that its contract has no output for.
     is_retry: bool,
+    /// Its entry in `permit`.
+    permitted: Option<&'t Alternative>,
 }
 
 impl Target<'_> {
@@ -123,18 +99,14 @@ impl Target<'_> {
         );
         let all = outputs.iter().filter_map(|&(at, output)| {
             let group = trial.plan.group_of(&output.by).map(|(name, _)| name.to_string());
-            let contract = &program
-                .specs
-                .get(group.as_ref().or(trial.plan.callers.keys().next())?)?
-                .setup
-                .contract;
+            let setup =
+                &program.specs.get(group.as_ref().or(trial.plan.callers.keys().next())?)?.setup;
+            let contract = &setup.contract;
             let (name, key) = (output.destination.to_string(), output.change.key());
             let is_overwritten = key.is_some() && last[&(&output.destination, key)] > at;
             let is_unlisted = contract.causes.iter().all(|cause| cause.output != name);
             let is_excused = contract.waiver(&name).is_some()
-                || (is_unlisted
-                    && (!output.effects.is_empty() || is_known_gap(program, trial, output)))
-                || contract.background.contains(&name)
+                || (is_unlisted && !output.effects.is_empty())
                 || (contract.by_final_value.contains(&name) && is_overwritten)
                 || contract.merged.contains_key(&name) && key.is_none()
                 || (output.medium == Medium::Printed && contract.level_of(&name).is_none());
@@ -143,10 +115,34 @@ impl Target<'_> {
                 && !trial.plan.has_sink_at(&output.by);
             let mut reads = trial.recording.groups.values().flat_map(|group| &group.reads);
             let is_retry = reads.any(|topic| name == format!("topic {topic}")) && is_unlisted;
-            let target = Target { at, output, contract, is_overwritten, is_retry };
+            let is_new = !is_retry && setup.select(Some(&name)).next().is_none();
+            let permitted = contract.alternative(&name, Occasion::Fault);
+            let permitted =
+                permitted.or(contract.alternative(&name, Occasion::BadRecord).filter(|_| is_new));
+            let target = Target { at, output, contract, is_overwritten, is_retry, permitted };
             (is_write && !is_excused).then_some(target)
         });
         all.collect()
+    }
+
+    /// Returns the contents that the contract lists for the start and for timers at its destination.
+    fn uncaused(&self) -> impl Iterator<Item = &indexmap::IndexMap<String, String>> {
+        let tables = [&self.contract.background, &self.contract.at_start];
+        tables.into_iter().filter_map(|table| table.get(&*self.output.destination)).flatten()
+    }
+
+    /// True if the contract permits it any number of times.
+    fn is_optional(&self) -> bool {
+        let own = self.output.content.fields.iter().filter(|field| !field.is_incidental);
+        let mut listed = self.uncaused();
+        self.permitted.is_some_and(|permitted| permitted.when == Occasion::BadRecord)
+            || listed.any(|content| {
+                own.clone().all(|field| {
+                    longest_match(content, &path(field))
+                        .or(longest_match(content, &field.name))
+                        .is_some()
+                })
+            })
     }
 
     /// Returns the patterns that the contract has for a field.
@@ -158,9 +154,8 @@ impl Target<'_> {
             .iter()
             .filter(|cause| cause.output == name)
             .map(|cause| &cause.content);
-        let permitted =
-            longest_match(&self.contract.permit, name).map(|(_, permitted)| &permitted.content);
-        let all = causes.chain(permitted).filter_map(|content| {
+        let permitted = self.permitted.map(|permitted| &permitted.content);
+        let all = causes.chain(permitted).chain(self.uncaused()).filter_map(|content| {
             longest_match(content, &field.name).or(longest_match(content, &path(field)))
         });
         let intermediate = self.contract.intermediate.get(name).filter(|_| self.is_overwritten);
@@ -172,16 +167,15 @@ impl Target<'_> {
 
     fn is_masked(&self, field: &Field) -> bool {
         // Beside the copy of its record, a dead letter or a retry may have anything.
-        let permitted = longest_match(&self.contract.permit, &self.output.destination)
-            .filter(|(_, own)| !own.mirror);
         let is_copied =
             field.name.starts_with(Field::VALUE) && self.output.content.fields.contains(field);
-        let is_free = permitted.is_some_and(|(_, own)| {
+        let is_free = self.permitted.is_some_and(|own| {
             field.is_incidental
                 || (own.content.is_empty() && own.instead_of.is_none() && !is_copied)
         });
         let mut mask = self.contract.mask_of(&self.output.destination).iter();
         is_free
+            || (field.is_incidental && self.is_optional())
             || (self.is_retry && !is_copied)
             || mask
                 .any(|masked| matches_pattern(&format!("*.{masked}"), &format!(".{}", path(field))))
@@ -208,7 +202,11 @@ impl Target<'_> {
         let (at, leaf) = pick(first, self.leaves())?;
         let (original, mut changed) = (self.output.clone(), self.output.clone());
         let (fields, is_append) = (&mut changed.content.fields, original.change == Change::Append);
+        let is_dead_letter = self.permitted.is_some_and(|own| own.when == Occasion::BadRecord);
         match mutation {
+            Drop | Repeat if self.is_optional() => return None,
+            // It may go anywhere, and quote its record within a text.
+            AddElsewhere | ChangePunctuation if is_dead_letter => return None,
             // Without it, the entry ends as it does anyway.
             Drop => return (!self.is_overwritten).then(Vec::new),
             Add | ChangeLeaf => {
@@ -260,7 +258,7 @@ impl Target<'_> {
                 fields.retain(|field| element(field).is_none_or(|other| other == own));
                 return Some(vec![rest, changed]);
             }
-            Repeat if is_append && !self.is_retry => {}
+            Repeat if is_append => {}
             _ => return None,
         }
         if !matches!(mutation, Add | AddElsewhere | Repeat) {
@@ -342,6 +340,8 @@ fn attempt(
     let after = program.judge(&mutated);
     let is_right = match mutation {
         ReorderFields | SplitBatch => after.to_string() == before.to_string(),
+        // A second copy for a retry is a duplicate only once it is processed.
+        Repeat if target.is_retry => after.to_string() == before.to_string(),
         Repeat => after.passes() && (after.duplicate.is_some() || after.may_have_duplicate),
         _ => !after.passes(),
     };

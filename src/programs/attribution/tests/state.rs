@@ -40,6 +40,9 @@ fn merged_updates_are_judged_by_the_last_of_each_key_and_window() {
         let last =
             count(3, 0).replace("early value.count=12", &format!("early value.count={early}"));
         assert_eq!(judge(count, &[0, 2], &format!("1; 3; 3; {last}")), expected);
+        // Without a redelivery, nothing explains an excess.
+        let verdict = judge(count, &[0, 2], &format!("1; 3; {last}"));
+        assert_eq!(verdict.contains("mask."), early == 13, "{verdict}");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Checks contracts.
 
-use retrial_plan::{ContractPlan, Plan, Subject};
+use retrial_plan::{ContractPlan, Occasion, Plan, Subject};
 
 use super::{cursor::Cursor, references::References};
 use crate::problem::Findings;
@@ -48,9 +48,15 @@ pub(super) fn contract(
         }
     }
     for (name, alternative) in &contract.permit {
-        if alternative.mirror && alternative.instead_of.is_none() {
-            found.add(at.inner("permit").value(name), "`mirror` needs `instead-of`");
-        }
+        let has_replaced = alternative.instead_of.is_some();
+        let problem = match alternative.when {
+            Occasion::Always if !has_replaced => "`when = \"always\"` needs `instead-of`",
+            Occasion::BadRecord if has_replaced || !alternative.content.is_empty() => {
+                "`when = \"bad-record\"` takes neither `instead-of` nor `content`"
+            }
+            _ => continue,
+        };
+        found.add(at.inner("permit").value(name), problem);
     }
     for (cause, at) in contract.causes.iter().zip(at.list("causes")) {
         if cause.times.is_some_and(|times| times > MAX_TIMES) {

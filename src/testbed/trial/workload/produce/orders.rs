@@ -10,6 +10,7 @@ use retrial_machines::{Order, sample};
 use retrial_plan::{
     Format,
     Irregularity::{self, *},
+    ProducerPlan,
 };
 
 use retrial_types::Timestamp;
@@ -18,8 +19,6 @@ use super::{Run, header};
 
 /// The size of a large record. The lowest default limit is librdkafka's `message.max.bytes` of 1,000,000.
 const LARGE_BYTES: usize = 900_000;
-/// It is not valid as JSON, Protobuf or Confluent's wire format.
-const MALFORMED_VALUE: &str = "malformed";
 /// How many records are searched for the next one with a hot key.
 const MAX_KEYS: usize = 1_000;
 /// The time between two records of a serial run.
@@ -165,7 +164,8 @@ impl Run {
         match with {
             Tombstone => record.value = None,
             Malformed => {
-                record.value = Some(order.value.clone().unwrap_or(MALFORMED_VALUE.into()).into())
+                record.value =
+                    Some(order.value.clone().unwrap_or(ProducerPlan::MALFORMED_VALUE.into()).into())
             }
             _ => {}
         }
