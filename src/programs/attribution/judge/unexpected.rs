@@ -216,27 +216,26 @@ impl<'r> Remains<'r> {
         leftovers.chain(overwritten).chain(others).collect()
     }
 
-    /// True if a write to a topic that the group reads is about a record, and is neither a usual output nor a copy of that record.
-    /// A retry is judged by what becomes of it, but other groups may act on anything else.
+    /// True if a write to a topic that the group reads is neither a usual output nor a copy of a record. A retry is judged by what
+    /// becomes of it, but other groups may act on anything else.
     fn is_altered_retry(&self, write: &Write) -> bool {
-        let (Judge { spec, ledger, .. }, output) = (self.judge, &write.output);
+        let (judge @ Judge { spec, ledger, .. }, output) = (self.judge, &write.output);
         let is_copy = |item: &Item| {
-            item.named
-                .iter()
-                .any(|work| ledger.is_unspecified(*work) || self.judge.has_copy(write, *work))
+            let mut works = judge.mentioned(output, item).into_iter();
+            works.any(|work| ledger.is_unspecified(work) || judge.has_copy(write, work))
         };
+        // Totals count those without an id.
         let is_usual = |item: &Item| match spec.destinations.get(&output.destination) {
-            Some(destination) => destination.compared(&item.fields).is_some(),
+            Some(destination) => {
+                item.named.is_empty() || destination.compared(&item.fields).is_some()
+            }
             None => spec.setup.select(Some(&output.destination)).next().is_some(),
         };
-        spec.has_serial_run
+        self.is_own(write)
             && write.matches.is_empty()
             && spec.declared.iter().all(|entry| !entry.is_match(output))
-            && self
-                .judge
-                .items(write)
-                .iter()
-                .any(|item| !(item.named.is_empty() || is_copy(item) || is_usual(item)))
+            && judge.bad_records(write).is_empty()
+            && judge.items(write).iter().any(|item| !is_copy(item) && !is_usual(item))
     }
 
     /// True if no entry of the contract and no comparison covers a write.

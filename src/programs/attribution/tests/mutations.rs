@@ -80,6 +80,7 @@ struct Target<'t> {
     is_overwritten: bool,
     /// True if it goes to a topic that the group reads, and that its contract has no output for.
     is_retry: bool,
+    trial: &'t Trial,
     /// Its entry in `permit`.
     permitted: Option<&'t Alternative>,
 }
@@ -119,7 +120,8 @@ impl Target<'_> {
             let permitted = contract.alternative(&name, Occasion::Fault);
             let permitted =
                 permitted.or(contract.alternative(&name, Occasion::BadRecord).filter(|_| is_new));
-            let target = Target { at, output, contract, is_overwritten, is_retry, permitted };
+            let target =
+                Target { at, output, contract, is_overwritten, is_retry, trial, permitted };
             (is_write && !is_excused).then_some(target)
         });
         all.collect()
@@ -165,10 +167,22 @@ impl Target<'_> {
             .collect()
     }
 
+    /// True if a field has the value of a leaf of some record's value, and a name that ends like that of the leaf.
+    fn is_copied(&self, field: &Field) -> bool {
+        let inputs = self.trial.recording.observations.iter().filter_map(|observed| {
+            if let Fact::Input(input) = &observed.fact { Some(input) } else { None }
+        });
+        let mut leaves = inputs.flat_map(|input| &input.content.fields);
+        self.output.content.fields.contains(field)
+            && leaves.any(|leaf| {
+                let name = leaf.name.strip_prefix(Field::VALUE);
+                leaf.value == field.value && name.is_some_and(|name| field.name.ends_with(name))
+            })
+    }
+
     fn is_masked(&self, field: &Field) -> bool {
         // Beside the copy of its record, a dead letter or a retry may have anything.
-        let is_copied =
-            field.name.starts_with(Field::VALUE) && self.output.content.fields.contains(field);
+        let is_copied = (self.permitted.is_some() || self.is_retry) && self.is_copied(field);
         let is_free = self.permitted.is_some_and(|own| {
             field.is_incidental
                 || (own.content.is_empty() && own.instead_of.is_none() && !is_copied)
@@ -332,9 +346,17 @@ fn attempt(
     }
     for (at, outputs) in replacements {
         let original = observations[at].clone();
-        let new = outputs
+        // The judge knows a retry by the topic of its send.
+        let further = outputs.get(1).filter(|_| target.is_retry).and_then(|output| {
+            Some(Fact::Sent(
+                output.record.clone()?,
+                output.destination.strip_prefix("topic ")?.into(),
+            ))
+        });
+        let facts = further
             .into_iter()
-            .map(|output| Observation { fact: Fact::Output(output.into()), ..original.clone() });
+            .chain(outputs.into_iter().map(|output| Fact::Output(output.into())));
+        let new = facts.map(|fact| Observation { fact, ..original.clone() });
         observations.splice(at..=at, new);
     }
     let after = program.judge(&mutated);
