@@ -70,7 +70,7 @@ pub struct ContractPlan {
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub waive: IndexMap<String, String>,
     /// The outputs that may complete a record in place of its usual ones: a dead-letter topic, a second provider, a mirror, or a
-    /// result that says "failed".
+    /// result that says "failed". With "rejection by POST payments/charges", a record is complete once that call is rejected for good.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub permit: IndexMap<String, Alternative>,
     /// The longest time from a record to its last output, if that is more than a minute, as with a timer: "5m". Serial runs and
@@ -295,8 +295,6 @@ pub enum Untested<'n> {
     Gaps(&'n str),
     /// An output whose entries hardly any record changes.
     Unchanged(&'n str),
-    /// The other outputs of a record, once a service has rejected this one for good.
-    Rejection(&'n str),
     /// A story whose later part is read before its part in this topic.
     Lag(&'n str),
     /// The order in which two services write the entries of this output.
@@ -354,7 +352,6 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
-            Untested::Rejection(output) => write!(f, "rejection by {output}"),
         }
     }
 }

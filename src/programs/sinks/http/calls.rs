@@ -58,7 +58,7 @@ impl Calls {
         let mut decoder = context.decoder();
         decoder.request(target, &request.headers, &request.body).incidental(true);
         // These say how the request travels. Their numbers would equal an id only by chance.
-        let is_transport = |name| matches!(name, "content-length" | "host" | "user-agent");
+        let is_transport = |name| matches!(name, "content-length" | "host");
         for (name, value) in request.headers.iter().filter(|(name, _)| !is_transport(name)) {
             decoder.header(name, value.as_bytes());
         }

@@ -54,6 +54,8 @@ pub(super) struct Keyspace {
     /// The number in the key of each element of a list or a stream. It stays after a removal, which may be lost.
     numbers: BTreeMap<(Key, Item), u64>,
     last_number: u64,
+    /// The server's time at the latest write or reading, in milliseconds.
+    now: u64,
     /// The hashes of all versions of all entries. They tell a reverted entry from a write that was not reported.
     versions: BTreeSet<u64>,
     /// With the medium of the last write.
@@ -71,6 +73,7 @@ impl Keyspace {
             values: BTreeMap::new(),
             numbers: BTreeMap::new(),
             last_number: 0,
+            now: 0,
             versions: BTreeSet::new(),
             destinations: BTreeMap::new(),
             outputs: Vec::new(),
@@ -80,6 +83,7 @@ impl Keyspace {
     fn take(&mut self, key: &Key, now: u64) -> Value {
         let mut value = self.values.remove(key).unwrap_or_default();
         value.expire(now);
+        self.now = now;
         value
     }
 
@@ -236,7 +240,13 @@ impl Keyspace {
                 _ => format!(" '{}'", item.0.concat().escape_ascii()),
             };
         }
-        let content = content(self.add_key(key), value, edit);
+        let seconds = value.expires.map(|expires| (expires.saturating_sub(self.now) + 500) / 1000);
+        let decoder = self.add_key(key);
+        if let Some(seconds) = seconds {
+            // What remains of a TTL depends on timing, so a proposal masks it.
+            decoder.incidental(true).scalar("ttl", &seconds.to_string()).incidental(false);
+        }
+        let content = content(decoder, value, edit);
         let medium = if edit.has_ttl { Medium::Expiring } else { Medium::Store };
         let destination = self.destination(key);
         self.destinations.insert(Arc::clone(&destination), medium);
