@@ -200,9 +200,11 @@ fn a_group_may_have_the_name_of_its_topic() {
 
 #[test]
 #[ignore = "needs Go"]
-fn the_output_for_a_malformed_record_leaves_nothing_unknown() {
-    Case::new("bad-record-leaves-unknown")
-        .check("--only malformed,tombstone --set groups.worker.members=1", &[0]);
+fn a_result_for_a_malformed_record_is_one_question() {
+    let options = "--only malformed,tombstone --set groups.worker.members=1";
+    let printed = Case::new("bad-record-leaves-unknown").check(options, &[1]);
+    assert!(printed.contains("further writes to topic results for bad records"), "{printed}");
+    assert!(printed.contains("1 question to answer") && !printed.contains('✗'), "{printed}");
 }
 
 #[test]
