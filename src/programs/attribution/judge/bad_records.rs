@@ -14,14 +14,14 @@ use crate::judge::{
     alternatives::{has_subtree, quotes},
     ids::InputIndex,
     items::Item,
-    ledger::Write,
+    ledger::{Input, Write},
     spec::Destination,
-    template::{Known, is_null, read_value},
+    template::{Known, is_null, read, read_value},
 };
 
 impl Judge<'_> {
     /// Returns the bad records that a write is for: those whose ids it has or, in their round, whose keys. Failing that, those of
-    /// whose value it has a copy. That comes last, because all malformed records have the same value.
+    /// whose value it has a copy, or the usual output. That comes last, because all malformed records have the same value.
     pub fn bad_records(&self, write: &Write) -> Vec<InputIndex> {
         let (ledger, content) = (self.ledger, &write.output.content);
         let waived = ledger.waived.keys().filter_map(|origin| ledger.works.get(origin).copied());
@@ -39,10 +39,16 @@ impl Judge<'_> {
         if !identified.is_empty() {
             return identified;
         }
-        others.retain(|work| {
-            is_after(*work)
-                && ledger.defect(*work) != Some(Irregularity::Tombstone)
-                && self.has_copy(write, *work)
+        let destination = self.spec.destinations.get(&write.output.destination);
+        let is_usual = |work: InputIndex| {
+            let is_usual = |own, item| is_usual_without_key(own, &item, &ledger.inputs[work]);
+            destination
+                .is_some_and(|own| self.items(write).into_iter().any(|item| is_usual(own, item)))
+        };
+        others.retain(|&work| match ledger.defect(work).filter(|_| is_after(work)) {
+            None | Some(Irregularity::Tombstone) => false,
+            Some(Irregularity::MissingKey) => self.has_copy(write, work) || is_usual(work),
+            Some(_) => self.has_copy(write, work),
         });
         others
     }
@@ -111,14 +117,13 @@ impl Judge<'_> {
             Some(Irregularity::MissingKey) => {
                 let difference = destination.difference(item, Some((&self.class(work), input)));
                 difference.values().all(|value| is_null(value))
+                    || is_usual_without_key(destination, item, input)
             }
             _ => {
                 // Where the usual output is an envelope around its record, a bad record may get the same envelope.
                 let mut usual = self.ledger.writes_to(&destination.name).filter_map(|usual| {
-                    Some((
-                        usual,
-                        usual.matches.first().filter(|own| !self.ledger.is_waived(own.work))?.work,
-                    ))
+                    let mut works = self.ledger.named_in(&usual.output.content).into_iter();
+                    Some((usual, works.find(|work| !self.ledger.is_waived(*work))?))
                 });
                 let wrapped = usual.next().filter(|(usual, work)| self.has_copy(usual, *work));
                 let known = Known { input: Some(input.slots()), previous: None };
@@ -138,4 +143,20 @@ impl Judge<'_> {
             }
         }
     }
+}
+
+/// True if an item is what the contract gives to this record, with nothing or null in place of its key.
+fn is_usual_without_key(destination: &Destination, item: &Item, input: &Input) -> bool {
+    const KEY: &str = "{key}";
+    let known = Known { input: Some(input.slots()), previous: None };
+    let mut contents = destination.templates.iter().map(|cause| &cause.content);
+    contents.any(|content| {
+        content.values().any(|pattern| pattern.contains("{value"))
+            && ["", "null"].into_iter().any(|key| {
+                let mut own = content.clone();
+                own.retain(|name, pattern| pattern != KEY || item.fields.contains_key(name));
+                own.values_mut().for_each(|pattern| *pattern = pattern.replace(KEY, key));
+                read(&own, &item.fields, known).is_some()
+            })
+    })
 }

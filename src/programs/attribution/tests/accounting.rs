@@ -322,6 +322,24 @@ fn a_bad_record_may_be_put_aside_only_where_the_contract_permits() {
 }
 
 #[test]
+fn a_bad_record_may_take_the_usual_way() {
+    let line: Program = |record, _| format!("POST line=order-{record},key-{},charged", record % 2);
+    for (state, expected) in [("charged", true), ("refunded", false)] {
+        assert_eq!(
+            passes(&judge(line, ALL, &format!("4 keyless; POST line=order-4,,{state}"))),
+            expected
+        );
+    }
+    let upsert: Program = |record, _| {
+        format!(
+            "table/{0} path=/of/key-{0} value.id=order-{record} value.n={record} value.sku=lamp",
+            record % 2
+        )
+    };
+    assert_eq!(judge(upsert, ALL, "4 malformed; table/9 path=/of/key-49999 value=malformed"), "");
+}
+
+#[test]
 fn a_write_at_the_start_excuses_only_its_like() {
     let (plan, start) = (plan(""), "POST command=register pid=7;");
     let row: Program = |record, _| write("table/#", RIGHT, record);

@@ -78,11 +78,10 @@ fn history(plan: &Plan, steps: &str) -> History {
         } else if let Ok(number) = head.parse::<u64>() {
             let producer = if rest == "foreign" { "web" } else { "shop" };
             let record = RecordId { producer: producer.into(), number, attempt: 1 };
-            if rest == "malformed" {
-                let waived = ProgramEvent::Waived {
-                    record: record.clone(),
-                    with: Some(Irregularity::Malformed),
-                };
+            let defect =
+                [("malformed", Irregularity::Malformed), ("keyless", Irregularity::MissingKey)];
+            if let Some((_, with)) = defect.into_iter().find(|(name, _)| *name == rest) {
+                let waived = ProgramEvent::Waived { record: record.clone(), with: Some(with) };
                 history.append("shop".into(), None, waived.into());
             }
             let record = Some(record);
@@ -93,6 +92,9 @@ fn history(plan: &Plan, steps: &str) -> History {
             });
             let content = match rest {
                 "malformed" => content(&format!("key=key-{number}9999 value.id=malformed")),
+                "keyless" => {
+                    content(&format!("value.id=order-{number} value.n={number} value.sku=lamp"))
+                }
                 _ => order(number),
             };
             history.append(
