@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -137,7 +138,12 @@ func received(client *kgo.Client, fetches kgo.Fetches) []*kgo.Record {
 	for _, record := range records {
 		ledger("got", client.OptValue(kgo.ConsumerGroup), record.Topic, record.Partition, record.Offset)
 	}
-	return records
+	return slices.DeleteFunc(records, isMalformed)
+}
+
+// isMalformed is true for a plain word, which is in none of the benchmark's formats.
+func isMalformed(record *kgo.Record) bool {
+	return len(record.Value) > 0 && len(bytes.Trim(record.Value, "abcdefghijklmnopqrstuvwxyz_")) == 0
 }
 
 func commit(client *kgo.Client, records ...*kgo.Record) {
