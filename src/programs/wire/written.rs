@@ -91,6 +91,7 @@ impl ExtraGroup {
             effect: EffectKind::None,
             effects: Vec::new(),
             program: true,
+            has_user_code: true,
             shows_work: false,
             reader: false,
             read_committed: false,

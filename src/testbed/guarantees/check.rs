@@ -41,6 +41,8 @@ pub enum Unknown<'a> {
     /// A real program wrote these equal records from different processes, producers or transactions. They may be one
     /// record or two.
     EqualRecords([Place<'a>; 2]),
+    /// A member went on without finishing this record, and compaction removed it before it could be delivered again.
+    Overtaken(Place<'a>),
     /// At this `CutOff` event the trial stopped waiting for a client that could still have finished.
     CutOff(&'a Event),
     /// This `SetupFailed` event ended the trial.

@@ -24,7 +24,8 @@ fn sink(model: &Model<'_>, group: &str) -> EffectKind {
 /// *Examines* and *excludes* as [`required::records`] says. A record that Kafka lost before the group completed it is a
 /// violation. A real program's processing is observed only through its effects, so an aborted or lost output does not
 /// count as processing. If the trial stopped waiting for the group, records that it could still have completed are
-/// unknown. So are the records that a real producer could still have sent.
+/// unknown. So are the records that a real producer could still have sent, and one that was compacted after its member had gone on
+/// to a later record without finishing it.
 ///
 /// A real program owes for each record what its contract says, or a permitted alternative. Its outputs without an id must
 /// not be fewer than in the serial run, and its keyed stores must end with the same values. A value
@@ -96,7 +97,8 @@ fn all_done<'a>(
     });
     let (open, gone) =
         missing.into_iter().partition(|missing| missing.record.survival == Survival::Available);
-    let check = check.or_unknown(model.cut_off_input(group).map(Unknown::CutOff));
+    let overtaken = required::overtaken(model, group, &check.excluded).map(Unknown::Overtaken);
+    let check = check.or_unknown(model.cut_off_input(group).map(Unknown::CutOff).or(overtaken));
     check.with::<Unprocessed<'_>>(gone).with_unfinished(model, group, open)
 }
 

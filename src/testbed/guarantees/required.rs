@@ -7,7 +7,7 @@ use retrial_model::{Acked, Compaction, END, Fate, Model, StoredRecord, is_part_o
 use retrial_plan::Exemption;
 use retrial_types::Offset;
 
-use crate::anomalies::{Required, Survival};
+use crate::anomalies::{Place, Required, Survival};
 use crate::check::Exclusion;
 
 /// Returns each acknowledged record of the group's topics, either as required or with the exemption that excludes it.
@@ -184,7 +184,9 @@ fn outside_scope(
     if model.consumption.original(group, id) != id {
         return Some((Exemption::CopyInRetryTopic, acked.event));
     }
-    let mut waivers = model.waived.iter();
+    // A simulated application skips nothing for its content.
+    let mut waivers =
+        model.waived.iter().filter(|_| model.history.setup.groups[group].has_user_code);
     let waiver =
         waivers.find(|(of, waived, _)| *waived == id && of.is_none_or(|of| of == group))?;
     Some((Exemption::Waived, waiver.2))
@@ -275,23 +277,45 @@ fn was_cleaned_in_time(
             .any(|(_, to)| is_past(to))
 }
 
-/// True if the last attempt at the record failed, and its member went on to the next record. A real program may have kept it for
-/// a later attempt, which the history would not show.
+/// True if a simulated application has failed on the record, and has gone on without it.
 fn was_skipped(model: &Model<'_>, group: &str, record: &StoredRecord<'_>) -> bool {
-    let StoredRecord { partition, offset, .. } = *record;
-    let failure =
-        model.failed.get(&(group, partition, offset)).filter(|_| !model.runs_programs(group));
-    let Some(&failure) =
-        failure.filter(|failure| Some(**failure) > last_delivery(model, group, record))
-    else {
-        return false;
+    let failure = model.failed.get(&(group, record.partition, record.offset)).copied();
+    !model.history.setup.groups[group].has_user_code
+        && failure > last_delivery(model, group, record)
+        && overtaking(model, group, record).is_some()
+}
+
+/// Returns the event at which the member that last received a record took up a later one of the same assignment.
+fn overtaking(model: &Model<'_>, group: &str, record: &StoredRecord<'_>) -> Option<EventId> {
+    use ProgramEvent::{Processed, Processing};
+    let poll = model.history.event(last_delivery(model, group, record)?);
+    let ends_assignment = |event: &Event| {
+        event.kind.is_stop()
+            || (offset_of(event).is_some() && event.kind.partition() == Some(record.partition))
     };
-    let member = &model.history.event(failure).node;
-    let mut later = model.events_on(member, failure..).take_while(|event| !event.kind.is_stop());
-    later.any(|event| {
-        matches!(event.kind.program(), Some(ProgramEvent::Processing { partition: next, offset: at, .. })
-            if next == partition && *at > offset)
-    })
+    let mut later =
+        model.events_on(&poll.node, poll.id..).take_while(|event| !ends_assignment(event));
+    let overtaking = later.find(|event| {
+        matches!(event.kind.program(), Some(Processing { partition, offset, .. } | Processed { partition, offset, .. })
+            if partition == record.partition && *offset > record.offset)
+    });
+    overtaking.map(|event| event.id)
+}
+
+/// Returns a record that compaction seems to excuse, although its member had gone on to a later one. The member may have skipped
+/// it, or may still have had it in a worker or a buffer. Only a second delivery would have shown which.
+pub(crate) fn overtaken<'a>(
+    model: &'a Model<'a>,
+    group: &str,
+    excluded: &[Exclusion],
+) -> Option<Place<'a>> {
+    use Exemption::{SupersededByCompaction, TombstoneExpired};
+    let cleaned = excluded.iter().filter(|exclusion| {
+        matches!(exclusion.exemption, SupersededByCompaction | TombstoneExpired)
+    });
+    let mut records =
+        cleaned.flat_map(|exclusion| &exclusion.record).flat_map(|id| model.stored.copies(id));
+    records.find(|record| overtaking(model, group, record).is_some()).map(StoredRecord::place)
 }
 
 /// True if the group has processed an earlier record with the same key, whose value it must now delete.

@@ -192,6 +192,8 @@ pub struct GroupSetup {
     pub effects: Vec<EffectSetup>,
     /// True if its members are real programs.
     pub program: bool,
+    /// True if its members are real programs or run the code of a library test, and so decide for themselves what to skip.
+    pub has_user_code: bool,
     /// False for a real program with neither an `effect` nor a contract: the history does not show which records it
     /// processed.
     pub shows_work: bool,

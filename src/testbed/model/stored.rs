@@ -15,7 +15,7 @@ use crate::records::Acked;
 /// What became of a record. Only its first removal from the leader's log counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fate {
-    /// It is in the final log.
+    /// It is in the final log, and was never deleted.
     Present,
     /// Nothing removed it, but its log was not read back, or was read before it arrived.
     Unread,

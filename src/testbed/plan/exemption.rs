@@ -48,7 +48,7 @@ exemptions! {
     SupersededByCompaction { scope: "one record", source: "cleanup.policy=compact; LogCleaner" }
     /// The record is a tombstone, and a cleaning removed it after delete.retention.ms.
     TombstoneExpired { scope: "one record", source: "delete.retention.ms; KIP-534" }
-    /// Retention or an operator deleted the record, or its topic. If its producer sets `timestamp`, retention goes by that.
+    /// Retention or an operator deleted the record, or its topic. Retention goes by the record's timestamp.
     DeletedByPolicy { scope: "one record", source: "retention.ms, retention.bytes; DeleteRecords (KIP-107)" }
     /// The record was deleted before its partition was first assigned to a member, with no commit past it, and not before
     /// retention permitted that. A partition that was created after the group had started does not count.
@@ -56,7 +56,7 @@ exemptions! {
     /// The record was sent with acks=0, so no broker acknowledged it. A group owes it all the same once it has received it or
     /// committed past it.
     AcksZero { scope: "one record", source: "acks=0 in ProducerConfig" }
-    /// A step made the record one that a program may skip, or made a service reject its request for good.
+    /// A step made the record one that your own code may skip, or made a service reject its request for good.
     Waived { scope: "one record", source: "RFC 9110, section 15.5; errors.tolerance in KIP-298" }
     /// The record's transaction was not committed, so consumers need not receive it and compaction may remove it.
     UncommittedTransaction { scope: "one record", source: "KIP-98" }

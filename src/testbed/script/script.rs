@@ -33,7 +33,7 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 ///
 /// - producers: `acks-1`, `acks-0` (of billing/1), `lacks-idempotence`, `has-keys` (even and odd), `shop-is-a-program`;
 /// - topics: `compacts-orders`, `keeps-a-minute` (`retention.ms`), `syncs-each-append`;
-/// - effects: `upserts`, `produces` (to `refunds`), `is-a-program`, `has-effects`, `hides-its-work`;
+/// - effects: `upserts`, `produces` (to `refunds`), `is-a-program`, `has-effects`, `hides-its-work`, `has-user-code`;
 /// - the group: `reads-committed`, `is-static`, `shares-an-instance-id`, `matches-once`, `is-eager`, `has-sessions` (of
 ///   45 s), `is-a-reader`, `is-a-share-group` (with a delivery limit of 2);
 /// - the plan's steps, in order: `plans={"delete-group":{"group":"billing"}}`;
@@ -137,6 +137,9 @@ fn setup(text: &str) -> Setup {
         members,
         effect: serde_json::from_value(effect.into()).unwrap(),
         program: has_flag(text, "is-a-program") || has_flag(text, "hides-its-work"),
+        has_user_code: ["is-a-program", "hides-its-work", "has-user-code"]
+            .iter()
+            .any(|flag| has_flag(text, flag)),
         shows_work: !has_flag(text, "hides-its-work"),
         reader: has_flag(text, "is-a-reader"),
         rebalance_timeout: Duration::from_secs(300),
@@ -384,7 +387,7 @@ impl Script {
                         id,
                         key: None,
                         is_tombstone: false,
-                        created_ms: 0,
+                        created_ms: (self.at / 1_000_000) as i64,
                     };
                     self.log_histories.entry(partition).or_default().0.push(record);
                 }

@@ -254,6 +254,11 @@ pub(crate) fn unknown(
              new record. Put a unique id into each record's value or headers, and set `unique = \
              true` for the program"
         ),
+        Unknown::Overtaken((partition, offset)) => format!(
+            "{of} went on without finishing {partition}@{offset}, and compaction removed that \
+             record before it was delivered again. Raise `min.compaction.lag.ms` to see whether \
+             it was skipped"
+        ),
         Unknown::CutOff(event) | Unknown::SetupFailed(event) => match event.kind.trial() {
             Some(TrialEvent::CutOff { client, what, key }) => cut_off_reason(client, what, key),
             Some(TrialEvent::SetupFailed { client, .. }) => {

@@ -66,8 +66,15 @@ impl Past<'_, '_> {
         record: &StoredRecord<'_>,
         compaction: Option<Compaction>,
     ) -> Fate {
+        // A power loss or an election may bring a deleted record back. Clients have missed it all the same, and the fate must not
+        // depend on whether it is deleted once more.
         if record.fate == Fate::Present {
-            return Fate::Present;
+            let deletion =
+                self.model.partitions.have_deletions().then(|| self.deletion(log, record));
+            let deletion = deletion.flatten().filter(|(at, made)| {
+                self.model.sent(record.id) < Some(*made) && *at < self.model.read_back
+            });
+            return deletion.map_or(Fate::Present, |(_, event)| Fate::Deleted(event));
         }
         // A broker may serve a topic until it learns of the deletion.
         if let Some(deleted) = self.replicas.timeline.deleted_before(record.since) {

@@ -36,10 +36,8 @@ impl Model<'_> {
         let [sent, gone] = [self.sent(acked.record)?, deletion].map(|id| self.history.event(id).at);
         let mut age = Duration::from_nanos(gone.saturating_sub(sent));
         // Retention goes by the timestamp of a record. One that its producer has chosen may be older than its send.
-        let topic = self.history.setup.topics.get(&acked.partition.topic.0);
-        if topic.is_some_and(|topic| topic.has_chosen_timestamps) {
-            let by_timestamp =
-                ((gone / 1_000_000) as i64).saturating_sub(self.stored.of(acked)?.created_ms?);
+        if let Some(created) = self.stored.of(acked).and_then(|record| record.created_ms) {
+            let by_timestamp = ((gone / 1_000_000) as i64).saturating_sub(created);
             age = age.max(Duration::from_millis(by_timestamp.max(0) as u64));
         }
         let retention = self.retention(acked.partition, deletion).records;

@@ -21,7 +21,8 @@ pub fn setup(plan: &Plan) -> Setup {
         .groups
         .iter()
         .map(|(name, it)| (name.as_str().into(), of_group(name, it, plan, broker.share.group)));
-    let readers = plan.readers.iter().map(|(name, it)| (name.as_str().into(), of_reader(name, it)));
+    let readers =
+        plan.readers.iter().map(|(name, it)| (name.as_str().into(), of_reader(name, it, plan)));
     let topics = plan.topics.keys().map(|it| (it.as_str().into(), of_topic(plan, it, &defaults)));
     let producers = plan.producers.iter().map(|(producer, plan)| {
         let setup = of_producer(&plan.topic, &read(plan.client_config(producer)));
@@ -183,6 +184,7 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
         effect: effect(plan),
         effects: plan.effect.iter().map(of_effect).collect(),
         program: plan.is_program(),
+        has_user_code: plan.is_program() || whole.code.contains_key(name),
         shows_work: !plan.is_program() || !plan.effect.is_empty(),
         reader: false,
         rebalance_timeout: configs
@@ -239,7 +241,7 @@ fn of_hop(plan: &EffectPlan) -> EffectSetup {
     EffectSetup { name: name.into(), ..of_effect(plan) }
 }
 
-fn of_reader(name: &str, plan: &ReaderPlan) -> GroupSetup {
+fn of_reader(name: &str, plan: &ReaderPlan, whole: &Plan) -> GroupSetup {
     let mut topics: Vec<Arc<str>> =
         plan.assign.iter().map(|partition| partition.topic.0.clone()).collect();
     topics.dedup();
@@ -249,6 +251,7 @@ fn of_reader(name: &str, plan: &ReaderPlan) -> GroupSetup {
         effect: plan.app.effect,
         effects: Vec::new(),
         program: false,
+        has_user_code: whole.code.contains_key(name),
         shows_work: true,
         reader: true,
         rebalance_timeout: Duration::ZERO,

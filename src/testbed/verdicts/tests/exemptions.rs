@@ -51,11 +51,15 @@ const CASES: &str = "
     = violated billing processed-at-least-once
 
     # a record that a program may skip
+    has-user-code
     shop waives-its-first-record
     shop acks 0
     log 0
     = unknown billing processed-at-least-once
     ! unknown: nothing is left to check: 1 excluded (waived)
+    A simulated application has no reason to skip it.
+    * has-user-code => c makes b1
+    = violated billing processed-at-least-once
 
     # no acknowledgement
     shop is-acked -1=shop#7

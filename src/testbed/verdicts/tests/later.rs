@@ -65,6 +65,20 @@ const CASES: &str = "
     log orders-0@
     = violated billing surviving-records-processed
 
+    # a power loss brings deleted records back, and they are deleted again
+    c makes b1
+    shop acks 0..1
+    billing/1 starts 0 reset-to-earliest
+    b1 expires 1
+    billing/1 starts 1 reset-to-earliest
+    billing/1 polls 1
+    billing/1 processes 1
+    b1 accepts billing/1 orders-0@2
+    log 0..1
+    = holds billing no-commit-passes-unprocessed
+    * log 0..1 => log 1
+    = holds billing no-commit-passes-unprocessed
+
     # a commit is lost, and its topic is deleted
     c makes b1
     shop acks 0

@@ -62,6 +62,11 @@ const CASES: &str = "
     billing/1 processes 1..2
     log 1 2=eraser#0
     = violated billing processed-at-least-once
+    The user's own code may have skipped it, or may still have been working on it.
+    * compacts-orders => compacts-orders; has-user-code
+    = unknown billing processed-at-least-once
+    * billing/1 fails-on 0; billing/1 processes 1 => billing/1 processes 1
+    = unknown billing processed-at-least-once
     * billing/1 fails-on 0; billing/1 processes 1 => billing/1 fails-on 0
     = holds billing processed-at-least-once
 
