@@ -12,7 +12,7 @@ use std::sync::{LazyLock, Mutex};
 use retrial_history::{
     ClientEvent, Event, EventKind, GroupChange, History, ProgramEvent, Retention,
 };
-use retrial_plan::{Guarantee, Subject};
+use retrial_plan::{Action, Guarantee, Subject};
 use retrial_report::{Origin, write_trace};
 use retrial_scenario::Scenario;
 use retrial_trial::{run_trial, sweep};
@@ -37,9 +37,10 @@ fn an_exemption_needs_an_event() {
 
 #[test]
 fn a_second_opinion_agrees() {
-    let guarantees = Trace::read("").suspects().map(|(guarantee, _)| guarantee);
+    let guarantees = Trace::read("", "orders").suspects().map(|(guarantee, _)| guarantee);
     let verdicts = guarantees.map(|name| [format!("{name} holds"), format!("{name} violated")]);
-    assert_law(Law::SecondOpinion, verdicts.as_flattened());
+    let of_outputs = ["effects-in-key-order violated".into()];
+    assert_law(Law::SecondOpinion, &[verdicts.as_flattened(), &of_outputs].concat());
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -195,9 +196,13 @@ fn with_further_steps(trials: [&Trial; 2], [before, after]: [&Verdicts; 2]) -> V
 /// Law 2: the same events have the same verdicts under settings that would permit more.
 fn with_idle_settings(trial: &Trial, before: &Verdicts) -> Vec<Case> {
     let mut history = trial.history.clone();
+    // Under a moved clock, retention decides whether a deletion came too early.
+    let has_skew = trial.plan.steps.iter().any(|step| matches!(step.action, Action::Skew { .. }));
     for topic in history.setup.topics.values_mut() {
-        topic.compacted = true;
-        topic.retention = Retention::default();
+        (topic.compacted, topic.has_chosen_timestamps) = (true, true);
+        if !has_skew {
+            topic.retention = Retention::default();
+        }
     }
     let cases = verdicts(&history).into_iter().map(|(guarantee, verdict)| {
         let differs = word(&verdict) != word(&before[&guarantee]);
@@ -209,7 +214,8 @@ fn with_idle_settings(trial: &Trial, before: &Verdicts) -> Vec<Case> {
 
 /// Law 3: a violation has a suspect, and a verdict holds only if each suspect has an exclusion that the trace bears out.
 fn with_second_opinion(trial: &Trial, verdicts: &Verdicts) -> Vec<Case> {
-    let trace = Trace::read(&write_trace(trial, &Origin::default()));
+    let text = write_trace(trial, &Origin::default());
+    let [trace, outputs] = ["orders", "invoices"].map(|topic| Trace::read(&text, topic));
     let cases = trace.suspects().map(|(name, mut suspects)| {
         let guarantee: Guarantee = serde_json::from_value(name.into()).unwrap();
         let verdict = &verdicts[&guarantee];
@@ -232,5 +238,11 @@ fn with_second_opinion(trial: &Trial, verdicts: &Verdicts) -> Vec<Case> {
         };
         Case::new(Law::SecondOpinion, guarantee, verdict, breach)
     });
-    cases.into()
+    // Of the order of outputs, it sees only what the final logs have.
+    let (late, guarantee) = (trace.with_late_output(&outputs), Guarantee::EffectsInKeyOrder);
+    let verdict = &verdicts[&guarantee];
+    let breach = (word(verdict) == "holds").then(|| format!("the outputs of {late:?} are late"));
+    let of_outputs =
+        (!late.is_empty()).then(|| Case::new(Law::SecondOpinion, guarantee, verdict, breach));
+    cases.into_iter().chain(of_outputs).collect()
 }

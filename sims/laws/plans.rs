@@ -23,6 +23,13 @@ pub fn generate(seed: u64) -> Generated {
     for _ in 0..generator.rng.random_range(2..=4) {
         scenario += &generator.fault();
     }
+    // A retry then reverses the group's outputs.
+    if scenario.contains("producer.config") {
+        for at in [700, 1500, 2300, 3100, 3900] {
+            scenario += &step(at, "hold", "links = ['billing/1 -> b1']; for = '200ms'");
+            scenario += &step(at + 190, "reset", "links = ['billing/1 <-> b1']");
+        }
+    }
     // Both trials then have the same timers until the further steps. A pending timer may change the order of others that
     // share a deadline.
     scenario += &step(LATER * 1000, "note", "say = 'later'");
@@ -116,13 +123,15 @@ impl Generator {
             "[producers.eraser]; topic = 'orders'; records = 4; every = '900ms'; \
              key = 'k{i}'; tombstones = true",
         ]);
-        let keys = self.pick(&["3", "7", "25"]);
+        let keys = self.pick(&["2", "7", "25"]);
+        let timestamp = self.pick(&["", "", "timestamp = '{now}'"]);
         format!(
             "[producers.shop]
             topic = 'orders'
             records = 50
             every = '10ms..150ms'
             key = 'k{{i%{keys}}}'
+            {timestamp}
             config.batch.size = 0
             config.linger.ms = 0
             config.metadata.max.age.ms = 1000
@@ -143,12 +152,14 @@ impl Generator {
             "app.loop = ['poll', 'process', 'commit']; config.enable.auto.commit = false",
             "app.loop = ['poll', 'process']; config.auto.commit.interval.ms = 1000",
         ]);
+        let unsafe_outputs = "app.effect = 'produce'; producer.topic = 'invoices'; producer.config = \
+            { enable.idempotence = false, batch.size = 0, linger.ms = 0, retry.backoff.ms = 600 }";
         let effect = self.pick(&[
             "",
             "",
             "app.effect = 'produce'; producer.topic = 'invoices'",
-            "app.effect = 'produce'; producer.topic = 'invoices'; producer.config.batch.size = 0; \
-             producer.config.enable.idempotence = false",
+            unsafe_outputs,
+            unsafe_outputs,
             "app.fails-on = ['orders-0@2', 'orders-0@9']; app.on-error = 'skip'",
         ]);
         let reset = self.pick(&["earliest", "earliest", "earliest", "latest"]);
@@ -184,7 +195,7 @@ impl Generator {
     fn fault(&mut self) -> String {
         let at = self.rng.random_range(1000..4000);
         let until = at + self.rng.random_range(300..4000);
-        match self.rng.random_range(0..10) {
+        match self.rng.random_range(0..12) {
             0..=1 => outage(at, until, "crash", self.member()),
             // Held requests are overtaken by later ones, and held responses cause duplicates.
             2..=4 => {
@@ -201,6 +212,13 @@ impl Generator {
             8 if self.starts_late && self.consumer == Group => {
                 step(at / 2, "reset-offsets", "group = 'billing'; to = 'end'")
                     + &step(3000, "delete-records", "partition = 'orders-0'; before = 'end'")
+            }
+            // Retention then deletes too early.
+            9 => step(at, "skew", "node = 'b1'; by = '720h'"),
+            // The group may not have seen the new partition before its records are gone.
+            10 if self.partitions == 1 => {
+                step(1000, "add-partitions", "topic = 'orders'; partitions = 3")
+                    + &step(at + 2000, "delete-records", "partition = 'orders-2'; before = 'end'")
             }
             _ => step(at, "delete-records", "partition = 'orders-0'; before = 'end'"),
         }

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-const KINDS: &str = "sent send-ended transaction-begun transaction-ended polled processed position-set \
-    offsets-committed appended replicated start-moved created topic-deleted log log-history";
+const KINDS: &str = "sent send-ended transaction-begun transaction-ended polled processing processed \
+    processing-failed joined position-set offsets-committed appended replicated start-moved created topic-deleted log log-history";
 
-/// The events about the topic `orders`, its producers and its only group.
+/// The events about one topic, its producers and its only group.
 pub struct Trace(Vec<Value>);
 
 fn text(value: &Value) -> &str {
@@ -25,12 +25,12 @@ fn list(value: &Value) -> &[Value] {
 }
 
 impl Trace {
-    pub fn read(trace: &str) -> Trace {
+    pub fn read(trace: &str, topic: &str) -> Trace {
         let kinds: BTreeSet<_> = KINDS.split(' ').collect();
         let lines = trace.lines().skip(1).filter(|line| {
             let kind = line.split_once("\"event\":\"").and_then(|(_, rest)| rest.split_once('"'));
             kind.is_some_and(|(kind, _)| kinds.contains(kind))
-                && (line.contains("orders") || line.contains("transaction-"))
+                && (line.contains(topic) || line.contains("transaction-"))
         });
         Trace(lines.map(|line| serde_json::from_str(line).unwrap()).collect())
     }
@@ -77,6 +77,29 @@ impl Trace {
             ("no-duplicate-append", duplicated),
             ("partition-order", overtaken),
         ]
+    }
+
+    /// Returns the records that were processed once, and whose output follows that of a later record with their key in the final
+    /// log of `outputs`.
+    pub fn with_late_output(&self, outputs: &Trace) -> BTreeSet<&str> {
+        let (mut highest, mut seen, mut late) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+        for (_, output) in outputs.listed("log") {
+            let send = outputs.all("sent").find(|send| send["record"] == output["id"]).unwrap();
+            let Some(work) = self.all("processing").find(|work| work["e"] == send["cause"]) else {
+                continue;
+            };
+            let is_same = |event: &&Value| event["record"] == work["record"];
+            if self.all("processing").filter(is_same).count() == 1
+                && seen.insert(text(&work["record"]))
+            {
+                let key = text(&self.all("sent").find(is_same).unwrap()["key"]);
+                let offset = number(&work["offset"]);
+                let highest = highest.entry((text(&work["partition"]), key)).or_insert(offset);
+                late.extend((offset < *highest).then(|| text(&work["record"])));
+                *highest = offset.max(*highest);
+            }
+        }
+        late
     }
 
     /// Replays each broker's log without ever deleting. Returns the records that were appended after a copy of themselves, and
