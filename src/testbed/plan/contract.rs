@@ -221,6 +221,16 @@ impl ContractPlan {
         matching.max_by_key(|(pattern, _)| pattern.len()).map(|(_, alternative)| alternative)
     }
 
+    /// How the entries of `permit` for rejections begin.
+    pub const REJECTION_BY: &str = "rejection by ";
+
+    /// True if a record is complete once this output is rejected for good. A pattern for any output does not say that.
+    pub fn permits_rejection_by(&self, output: &str) -> bool {
+        let mut patterns =
+            self.permit.keys().filter_map(|name| name.strip_prefix(Self::REJECTION_BY));
+        patterns.any(|pattern| matches_pattern(pattern, output))
+    }
+
     /// Returns the fields of an output that are not compared.
     pub fn mask_of(&self, output: &str) -> &[String] {
         longest_match(&self.mask, output).map_or(&[], |(_, fields)| fields)

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use retrial_history::{Field, Medium, Output};
+use retrial_history::{Field, Medium};
 use retrial_plan::{Alternative, Occasion};
 
 use crate::{
@@ -125,7 +125,7 @@ impl Unmatched<'_> {
                 work,
                 effect,
                 how: output.to_string(),
-                answer: permit_line(output, &alternative),
+                answer: permit_line(&output.destination, &alternative),
             })
         })
     }
@@ -248,8 +248,8 @@ fn outline(text: &str) -> String {
 }
 
 /// Returns the line of a contract that permits an alternative.
-fn permit_line(
-    output: &Output,
+pub(super) fn permit_line(
+    output: &str,
     Alternative { instead_of, content, reason, .. }: &Alternative,
 ) -> String {
     let fields: Vec<_> =
@@ -260,8 +260,7 @@ fn permit_line(
         Some(format!("reason = {reason:?}")),
     ];
     format!(
-        "permit.{:?} = {{ {} }}",
-        output.destination,
+        "permit.{output:?} = {{ {} }}",
         keys.into_iter().flatten().collect::<Vec<_>>().join(", ")
     )
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use retrial_history::{Change, Deviation, EventId, Medium, OutputSetup, Question, Standing};
-use retrial_plan::{ContractPlan, Occasion, Untested};
+use retrial_plan::{Alternative, ContractPlan, Untested};
 
 use crate::{
     judge::{
@@ -205,13 +205,11 @@ impl<'q> Questions<'q> {
     fn of_rejection(&self, work: InputIndex) -> Option<Asked> {
         let input = &self.judge.ledger.inputs[work];
         let (by, rejected) = input.rejection.as_ref()?;
-        let name = format!("rejection by {by}");
         let lacking = self.lacking(work, |effect| !rejected.contains(&effect), false);
         let alternative = self.judge.spec.alternative();
-        let is_excused =
-            self.judge.spec.setup.contract.alternative(&name, Occasion::Fault).is_some()
-                || self.count(work, alternative) > 0
-                || self.is_assumed(work, alternative);
+        let is_excused = self.judge.spec.setup.contract.permits_rejection_by(by)
+            || self.count(work, alternative) > 0
+            || self.is_assumed(work, alternative);
         if is_excused || lacking.is_empty() {
             return None;
         }
@@ -219,9 +217,10 @@ impl<'q> Questions<'q> {
             "{by} rejected {input} for good, and it lacks an output at {} too",
             lacking.join(" and ")
         );
-        let answer = format!(
-            "permit.{name:?} = {{ reason = \"the record's other work depends on this call\" }}"
-        );
+        let reason = "the record's other work depends on this call".into();
+        let name = format!("{}{by}", ContractPlan::REJECTION_BY);
+        let answer =
+            super::patches::permit_line(&name, &Alternative { reason, ..Alternative::default() });
         Some((Some(input.event), self.ask(Deviation::Shortfall, lacking, what, answer)))
     }
 

@@ -6,6 +6,8 @@
 //!
 //! The other comparisons leave out exactly the writes that are for a bad record, so each write is accounted for once.
 
+use std::cell::LazyCell;
+
 use retrial_history::{Change, Field, Medium};
 use retrial_plan::{Irregularity, Occasion};
 
@@ -33,9 +35,9 @@ impl Judge<'_> {
             key.peek().is_some()
                 && key.all(|key| content.fields.iter().any(|own| own.value.contains(&*key.value)))
         };
-        let (identified, mut others): (Vec<_>, Vec<_>) = bad.partition(|work| {
-            ledger.named_in(content).contains(work) || (is_after(*work) && has_key(*work))
-        });
+        let named = LazyCell::new(|| ledger.named_in(content));
+        let (identified, mut others): (Vec<_>, Vec<_>) =
+            bad.partition(|work| named.contains(work) || (is_after(*work) && has_key(*work)));
         if !identified.is_empty() {
             return identified;
         }
@@ -46,16 +48,24 @@ impl Judge<'_> {
                 .is_some_and(|own| self.items(write).into_iter().any(|item| is_usual(own, item)))
         };
         others.retain(|&work| match ledger.defect(work).filter(|_| is_after(work)) {
-            None | Some(Irregularity::Tombstone) => false,
+            None => false,
+            Some(Irregularity::Tombstone) => destination
+                .is_some_and(|own| self.items(write).iter().any(|item| is_empty_copy(own, item))),
             Some(Irregularity::MissingKey) => self.has_copy(write, work) || is_usual(work),
             Some(_) => self.has_copy(write, work),
         });
         others
     }
 
-    /// True if a write has the whole value of a record: as a subtree, or quoted in one text.
+    /// True if a write has the whole value of a record: as a subtree, or quoted in one text. That of a tombstone is null.
     pub fn has_copy(&self, write: &Write, work: InputIndex) -> bool {
-        let record = &self.ledger.inputs[work].content;
+        let (record, output) = (&self.ledger.inputs[work].content, &write.output);
+        if self.ledger.defect(work) == Some(Irregularity::Tombstone) {
+            let mut fields = output.content.fields.iter().filter(|field| !field.is_incidental);
+            let has_value = fields.clone().any(|field| field.name.starts_with(Field::VALUE));
+            return (output.medium == Medium::Topic && !has_value)
+                || fields.any(|field| is_null(&field.value));
+        }
         // An item lacks the further readings of a field, such as the text in its Base64.
         write.output.content.fields.iter().any(|field| quotes(&field.value, record))
             || self.items(write).iter().any(|item| has_subtree(item, record))
@@ -68,11 +78,9 @@ impl Judge<'_> {
         let permitted =
             [Occasion::BadRecord, Occasion::Fault].map(|when| contract.alternative(name, when));
         let mut permitted = permitted.into_iter().flatten();
-        // A tombstone has nothing to copy but its key.
-        let is_tombstone = self.ledger.defect(work) == Some(Irregularity::Tombstone);
         !self.spec.destinations.contains_key(name)
             && permitted.any(|own| own.instead_of.is_none() && own.content.is_empty())
-            && (is_tombstone || self.has_copy(write, work))
+            && self.has_copy(write, work)
     }
 
     /// True if a write is for a bad record, and is no permitted outcome of that.
@@ -108,41 +116,58 @@ impl Judge<'_> {
         work: InputIndex,
     ) -> bool {
         let input = &self.ledger.inputs[work];
-        let mut own = item.fields.iter().filter(|(name, _)| !item.incidental.contains(*name));
         match self.ledger.defect(work) {
             Some(Irregularity::Tombstone) => {
-                write.output.medium == Medium::Topic
-                    && own.all(|(name, value)| !name.starts_with(Field::VALUE) || is_null(value))
+                let mut values =
+                    item.own_fields().filter(|(name, _)| name.starts_with(Field::VALUE));
+                (write.output.medium == Medium::Topic && values.all(|(_, value)| is_null(value)))
+                    || is_empty_copy(destination, item)
             }
             Some(Irregularity::MissingKey) => {
                 let difference = destination.difference(item, Some((&self.class(work), input)));
                 difference.values().all(|value| is_null(value))
                     || is_usual_without_key(destination, item, input)
             }
-            _ => {
-                // Where the usual output is an envelope around its record, a bad record may get the same envelope.
-                let mut usual = self.ledger.writes_to(&destination.name).filter_map(|usual| {
-                    let mut works = self.ledger.named_in(&usual.output.content).into_iter();
-                    Some((usual, works.find(|work| !self.ledger.is_waived(*work))?))
-                });
-                let wrapped = usual.next().filter(|(usual, work)| self.has_copy(usual, *work));
-                let known = Known { input: Some(input.slots()), previous: None };
-                let is_of_envelope = |name: &String, value: &str| {
-                    let mut patterns =
-                        destination.templates.iter().filter_map(|cause| cause.content.get(name));
-                    wrapped.is_some_and(|(_, other)| !self.ledger.inputs[other].has_value(value))
-                        && patterns.any(|pattern| read_value(pattern, name, value, known).is_some())
-                };
-                self.has_copy(write, work)
-                    && own.all(|(name, value)| {
-                        is_null(value)
-                            || quotes(value, &input.content)
-                            || input.has_value(value)
-                            || is_of_envelope(name, value)
-                    })
-            }
+            _ => self.has_copy(write, work) && self.has_only_copy(destination, item, input),
         }
     }
+
+    /// True if each field of an item is from a malformed record. Where the usual output is an envelope around its record, that one
+    /// may get the same envelope.
+    fn has_only_copy(&self, destination: &Destination, item: &Item, input: &Input) -> bool {
+        let mut usual = self.ledger.writes_to(&destination.name).filter_map(|usual| {
+            let mut works = self.ledger.named_in(&usual.output.content).into_iter();
+            Some((usual, works.find(|work| !self.ledger.is_waived(*work))?))
+        });
+        let wrapped = usual.next().filter(|(usual, work)| self.has_copy(usual, *work));
+        let known = Known { input: Some(input.slots()), previous: None };
+        let is_of_envelope = |name: &String, value: &str| {
+            let mut patterns =
+                destination.templates.iter().filter_map(|cause| cause.content.get(name));
+            wrapped.is_some_and(|(_, other)| !self.ledger.inputs[other].has_value(value))
+                && patterns.any(|pattern| read_value(pattern, name, value, known).is_some())
+        };
+        item.own_fields().all(|(name, value)| {
+            is_null(value)
+                || quotes(value, &input.content)
+                || input.has_value(value)
+                || is_of_envelope(name, value)
+        })
+    }
+}
+
+/// True if an item is a usual output without a value, as when a program posts the empty value of a tombstone.
+fn is_empty_copy(destination: &Destination, item: &Item) -> bool {
+    destination.templates.iter().any(|cause| {
+        cause
+            .content
+            .iter()
+            .any(|(name, pattern)| name.starts_with(Field::VALUE) && pattern.contains("{value"))
+            && item.own_fields().all(|(name, value)| {
+                is_null(value)
+                    || (!name.starts_with(Field::VALUE) && cause.content.get(name) == Some(value))
+            })
+    })
 }
 
 /// True if an item is what the contract gives to this record, with nothing or null in place of its key.

@@ -35,6 +35,13 @@ pub(crate) struct Item {
     pub is_expected: bool,
 }
 
+impl Item {
+    /// Returns the fields that are not incidental.
+    pub fn own_fields(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.fields.iter().filter(|(name, _)| !self.incidental.contains(*name))
+    }
+}
+
 /// How the outputs of one destination become items.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Layout {

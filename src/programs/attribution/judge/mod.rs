@@ -208,10 +208,10 @@ impl Judge<'_> {
         let ids = &self.ledger.ids;
         match self.spec.destinations.get(&write.output.destination) {
             Some(destination) => write.items(ids, &destination.layout),
-            None => {
-                let is_batch = self.ledger.named_in(&write.output.content).len() > 1;
-                write.items(ids, &self.spec.undescribed[usize::from(is_batch)])
+            None if self.ledger.named_in(&write.output.content).len() > 1 => {
+                write.items(ids, &self.spec.other_batch)
             }
+            None => write.items(ids, &self.spec.other_single),
         }
     }
 

@@ -41,9 +41,11 @@ pub struct Spec {
     pub(crate) emptied: BTreeMap<Arc<str>, Destination>,
     /// The destinations that it writes only at its start, or by a timer.
     pub(crate) uncaused: BTreeMap<Arc<str>, Destination>,
-    /// The layouts of a single output and of a batch at any other destination. Their fields have the types that they have in the
-    /// inputs and outputs of the serial run.
-    pub(crate) undescribed: [Layout; 2],
+    /// The layout of a batch at any other destination. Its fields have the types that they have in the inputs and outputs of the
+    /// serial run.
+    pub(crate) other_batch: Layout,
+    /// The same for a single output.
+    pub(crate) other_single: Layout,
     pub(crate) reads: BTreeSet<Arc<str>>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
@@ -151,8 +153,7 @@ impl Spec {
             ids()
         };
         let setup = Arc::new(ContractSetup { contract, ..ContractSetup::default() });
-        let undescribed = [Layout::whole(), Layout::default()];
-        let mut spec = Spec { declared, setup, undescribed, ..Spec::default() };
+        let mut spec = Spec { declared, setup, other_single: Layout::whole(), ..Spec::default() };
         spec.number_effects();
         spec
     }
@@ -168,10 +169,10 @@ impl Spec {
         let mut setup = ContractSetup { contract, ..ContractSetup::default() };
         let written = run.ledger.writes.iter().map(|write| &write.output.content);
         for content in run.ledger.inputs.iter().map(|input| &input.content).chain(written) {
-            spec.undescribed[1].add_types(content);
+            spec.other_batch.add_types(content);
         }
-        spec.undescribed[0] = spec.undescribed[1].clone();
-        spec.undescribed[0].is_whole = true;
+        spec.other_single = spec.other_batch.clone();
+        spec.other_single.is_whole = true;
         let mut differences = gone(&setup.contract, run);
         for output in run.destinations() {
             let standing = match Destination::new(output, &setup.contract, run) {
@@ -857,8 +858,7 @@ impl Destination {
 
     /// True if an item has content that the contract lists for the start or for a timer.
     pub fn is_background(&self, item: &Item) -> bool {
-        let mut own = item.fields.clone();
-        own.retain(|name, _| !item.incidental.contains(name));
+        let own = item.own_fields().map(|(name, value)| (name.clone(), value.clone())).collect();
         self.background
             .iter()
             .any(|content| template::read(content, &own, Known::default()).is_some())

@@ -8,10 +8,10 @@ use crate::judge::{
     items::Layout,
     ledger::Write,
     serial::SerialRun,
-    template::{ANY, Fields, MASKED, MAX_VALUE_BYTES, Template, is_null},
+    template::{ANY, Fields, MASKED, MAX_VALUE_BYTES, Template, is_null, map_words},
 };
 
-/// The most contents that are listed for one output.
+/// If an output has more contents, each field that has several values is masked.
 const MAX_CONTENTS: usize = 16;
 
 /// Returns the entry that permits any content.
@@ -32,33 +32,31 @@ pub(super) fn contents(
         let writes = ledger.writes.iter().filter(|write| is_selected(write));
         let items = writes.flat_map(|write| write.items(&ledger.ids, layout));
         for item in items.filter(|item| item.named.is_empty()) {
-            let own = item.fields.iter().filter(|(name, _)| !item.incidental.contains(*name));
-            let own =
-                Fields::from_iter(own.map(|(name, value)| (name.clone(), pattern(name, value))));
+            let own = item.own_fields().map(|(name, value)| (name.clone(), pattern(name, value)));
+            let own = Fields::from_iter(own);
             shapes.entry(own.keys().cloned().collect()).or_default()[index].insert(own);
         }
     }
+    let is_many = shapes.values().map(|[first, second]| first.union(second).count()).sum::<usize>()
+        > MAX_CONTENTS;
     let mut all = BTreeSet::new();
     for runs in shapes.values() {
-        let agree = |name: &String| {
+        let varies = |name: &String| {
             let [first, second] = runs
                 .each_ref()
                 .map(|run| BTreeSet::from_iter(run.iter().map(|fields| &fields[name])));
-            first == second || first.is_empty() || second.is_empty()
+            (first != second && !first.is_empty() && !second.is_empty())
+                || (is_many && first.union(&second).count() > 1)
         };
         for mut fields in runs.iter().flatten().cloned() {
             fields
                 .iter_mut()
-                .filter(|(name, _)| !agree(name))
+                .filter(|(name, _)| varies(name))
                 .for_each(|(_, value)| *value = ANY.into());
             all.insert(fields);
         }
     }
-    if all.len() > MAX_CONTENTS {
-        anything()
-    } else {
-        all.into_iter().map(Template::from_iter).collect()
-    }
+    all.into_iter().map(Template::from_iter).collect()
 }
 
 fn pattern(name: &str, value: &str) -> String {
@@ -66,7 +64,10 @@ fn pattern(name: &str, value: &str) -> String {
     {
         return MASKED.into();
     }
-    // All between two spaces is masked together, because a part of a secret would not be recognised when the contract is saved.
-    let words = value.split(' ').map(|word| if has_digit(word) { ANY } else { word });
-    Vec::from_iter(words).join(" ")
+    // Only the punctuation is kept between two spaces, because a part of a secret would not be recognised when the contract is saved.
+    let pieces = value.split(' ').map(|piece| match has_digit(piece) {
+        true => map_words(piece, |_, word| if is_null(word) { word } else { MASKED }.to_owned()),
+        false => piece.to_owned(),
+    });
+    Vec::from_iter(pieces).join(" ")
 }

@@ -275,11 +275,13 @@ fn add(
     let is_uncaused = |write: &Write| {
         write.output.destination == *output && (found.has_background || write.during.is_none())
     };
-    let contents = background::contents(runs, &destination.layout, is_uncaused);
-    if !found.has_background && !contents.is_empty() {
-        new.at_start.insert(name.clone(), if is_work { contents } else { background::anything() });
-    } else if found.has_background && is_work && !destination.templates.is_empty() {
-        new.background.insert(name.clone(), contents);
+    let contents = || background::contents(runs, &destination.layout, is_uncaused);
+    if !found.has_background {
+        let contents = Some(contents()).filter(|contents| !contents.is_empty());
+        let contents = contents.map(|own| if is_work { own } else { background::anything() });
+        new.at_start.extend(contents.map(|contents| (name.clone(), contents)));
+    } else if is_work && !destination.templates.is_empty() {
+        new.background.insert(name.clone(), contents());
     }
     let values = intermediate::values(&destination, runs);
     let is_compared = !(destination.has_background && destination.templates.is_empty());

@@ -340,21 +340,67 @@ fn a_bad_record_may_take_the_usual_way() {
 }
 
 #[test]
-fn a_write_at_the_start_excuses_only_its_like() {
-    let (plan, start) = (plan(""), "POST command=register pid=7;");
+fn a_tombstone_may_be_passed_on_or_put_aside_and_causes_nothing_else() {
+    let post: Program = |record, _| write("POST", "path=/mails value.id=order-# value.n=#", record);
+    for (further, expected) in [
+        ("topic~dlq key=key-49999", true),
+        ("topic~dlq value.key=key-49999 value.raw=null value.error=empty", true),
+        ("topic~refunds key=key-49999 value.amount=-25", false),
+        ("POST path=/mails", true),
+        ("POST path=/refunds", false),
+        ("POST path=/mails value.n=3", false),
+    ] {
+        let verdict = judge(post, ALL, &format!("4 tombstone; {further}"));
+        assert_eq!(passes(&verdict), expected, "{further}: {verdict}");
+    }
+}
+
+#[test]
+fn only_a_line_for_rejections_lets_one_complete_a_record() {
+    let step = "[services.pay]\n[[step]]\nat = '1s'\ndo = 'fail-calls'\nnode = 'pay'\nfor = '1s'\nstatus = 422\nrepeats = true";
+    let program = |record, _| write("POST", RIGHT, record) + &write("audit", "id=order-#", record);
+    let rest = format!("3; fault; {}", write("POST/rejects", RIGHT, 3));
+    let is_asked = |line: &str| {
+        judge_with(&format!("{line}\n{step}"), program, &ALL[..3], &rest)
+            .contains("rejection by POST")
+    };
+    assert!(is_asked(""));
+    assert!(is_asked("permit.'*' = { reason = 'a dead letter' }"));
+    assert!(!is_asked("permit.'rejection by POST' = { reason = 'nothing follows' }"));
+}
+
+/// Returns the contract of a program that writes this at its start, and whether a later write is a question.
+fn with_start(start: &str, later: &str) -> (String, bool) {
+    let plan = plan("");
     let row: Program = |record, _| write("table/#", RIGHT, record);
     let run = |order: &[u64], clock| {
-        let history = history(&plan, &(start.to_owned() + &steps(row, order, clock)));
+        let history = history(&plan, &format!("{start}; {}", steps(row, order, clock)));
         SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
     };
     let mut runs = [run(ALL, 100), run(&[1, 3, 0, 2], 200)];
     let proposal = propose(&plan, "billing", &planted(&plan), &mut runs, || run(ALL, 300));
+    let contract = format!("{:?}", proposal.contract);
     let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));
-    for (later, is_asked) in [("command=register pid=8", false), ("command=cancel~all", true)] {
-        let events =
-            fold(&plan, Some(&spec), &format!("{start} {} POST {later}", steps(row, ALL, 0)));
-        assert_eq!(events.iter().any(|event| matches!(event, ProgramEvent::Asked(_))), is_asked);
-    }
+    let events = fold(&plan, Some(&spec), &format!("{start}; {} {later}", steps(row, ALL, 0)));
+    (contract, events.iter().any(|event| matches!(event, ProgramEvent::Asked(_))))
+}
+
+#[test]
+fn a_write_at_the_start_excuses_only_its_like() {
+    let start = "POST command=register path=/apps/7";
+    assert!(!with_start(start, "POST command=register path=/apps/8").1);
+    assert!(with_start(start, "POST command=register path=/apps/8/all").1);
+    assert!(with_start(start, "POST command=cancel~all").1);
+    let many =
+        String::from_iter(('a'..='z').map(|name| format!("POST command=create name={name};")));
+    assert!(!with_start(&many, "POST command=create name=q").1);
+    assert!(with_start(&many, "POST command=drop name=q").1);
+}
+
+#[test]
+fn a_contract_has_no_part_of_a_token_that_is_sent_at_the_start() {
+    let (contract, _) = with_start("POST path=/hooks/T07/verysecret password=opensesame", "");
+    assert!(!contract.contains("verysecret") && !contract.contains("opensesame"), "{contract}");
 }
 
 #[test]

@@ -78,8 +78,11 @@ fn history(plan: &Plan, steps: &str) -> History {
         } else if let Ok(number) = head.parse::<u64>() {
             let producer = if rest == "foreign" { "web" } else { "shop" };
             let record = RecordId { producer: producer.into(), number, attempt: 1 };
-            let defect =
-                [("malformed", Irregularity::Malformed), ("keyless", Irregularity::MissingKey)];
+            let defect = [
+                ("malformed", Irregularity::Malformed),
+                ("keyless", Irregularity::MissingKey),
+                ("tombstone", Irregularity::Tombstone),
+            ];
             if let Some((_, with)) = defect.into_iter().find(|(name, _)| *name == rest) {
                 let waived = ProgramEvent::Waived { record: record.clone(), with: Some(with) };
                 history.append("shop".into(), None, waived.into());
@@ -92,6 +95,7 @@ fn history(plan: &Plan, steps: &str) -> History {
             });
             let content = match rest {
                 "malformed" => content(&format!("key=key-{number}9999 value.id=malformed")),
+                "tombstone" => content(&format!("key=key-{number}9999")),
                 "keyless" => {
                     content(&format!("value.id=order-{number} value.n={number} value.sku=lamp"))
                 }
@@ -104,6 +108,7 @@ fn history(plan: &Plan, steps: &str) -> History {
             );
         } else {
             let (name, change) = match head.split_once('/') {
+                Some((name, "rejects")) => (name, Change::Rejected("status 422".into())),
                 Some((name, key)) if rest.is_empty() || name == "DELETE" => {
                     (name, Change::Delete(key.into()))
                 }

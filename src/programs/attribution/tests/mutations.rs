@@ -142,7 +142,9 @@ impl Target<'_> {
                 own.clone().all(|field| {
                     longest_match(content, &path(field))
                         .or(longest_match(content, &field.name))
-                        .is_some()
+                        .is_some_and(|(_, pattern)| {
+                            pattern.contains('{') || *pattern == *field.value
+                        })
                 })
             })
     }
@@ -219,8 +221,8 @@ impl Target<'_> {
         let is_dead_letter = self.permitted.is_some_and(|own| own.when == Occasion::BadRecord);
         match mutation {
             Drop | Repeat if self.is_optional() => return None,
-            // It may go anywhere, and quote its record within a text.
-            AddElsewhere | ChangePunctuation if is_dead_letter => return None,
+            // It may quote its record within a text.
+            ChangePunctuation if is_dead_letter => return None,
             // Without it, the entry ends as it does anyway.
             Drop => return (!self.is_overwritten).then(Vec::new),
             Add | ChangeLeaf => {
@@ -251,6 +253,10 @@ impl Target<'_> {
             AddElsewhere if !matches!(original.medium, Medium::Printed | Medium::Query) => {
                 changed.destination = original.destination.replacen(' ', " other-", 1).into();
                 changed.effects.clear();
+                let other = self.contract.alternative(&changed.destination, Occasion::BadRecord);
+                if is_dead_letter && other.is_some() {
+                    return None;
+                }
             }
             // Fields with one name are the parts of one value.
             ReorderFields => fields.sort_by_cached_key(|field| {
