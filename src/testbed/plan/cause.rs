@@ -102,8 +102,8 @@ causes! {
     /// A consumer re-read records that it had finished, without a rebalance or an offset reset. Either the program
     /// called seek(), or its client library has a bug.
     Rewound => "If the program seeks, seek only to unfinished records.";
-    /// A member processed several records concurrently and finished a later one first.
-    ParallelWorkers => "Work on the records of one key one at a time, in the order of their offsets.";
+    /// A member had received both records, and finished the later one first, as happens with parallel workers or a local queue.
+    ReorderedByProgram => "Work on the records of one key one at a time, in the order of their offsets.";
     /// The record went through a retry topic, and later records were finished in the meantime.
     RetryTopic => "Retry in place where order matters, or send the later records of that key the same way.";
     /// The work on the record failed, and later records were finished before it was retried.

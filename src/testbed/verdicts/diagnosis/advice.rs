@@ -52,7 +52,7 @@ impl<'a> Seen<'_, 'a> {
             ),
             // These say where it went wrong, and not why. With a hand-written effect, that effect may be what is wrong.
             SkippedByProgram if case.contract(of).is_some() => None,
-            RepeatedByProgram | ParallelWorkers | ReorderedBetweenHops => None,
+            RepeatedByProgram | ReorderedByProgram | ReorderedBetweenHops => None,
             AcceptedTooEarly | LostBetweenHops | RepeatedBetweenHops if !self.is_interrupted() => None,
             OutputDiffers if self.is("unexpected") => Some(
                 "Find the path that writes this only after a fault. If it is intended, `mask` the \

@@ -197,9 +197,9 @@ const EFFECTS: &str = "
     billing/1 processes 1 3 0 2
     log 0..3
     = holds billing effects-in-key-order
-    = parallel-workers billing processed-in-order 0@0 0@2
+    = reordered-by-program billing processed-in-order 0@0 0@2
     * processes 1 3 0 2 => processes 3 1 0 2
-    = parallel-workers billing effects-in-key-order 0@1
+    = reordered-by-program billing effects-in-key-order 0@1
     * processes 1 3 0 2 => processes 0..3 0..3
     = holds billing effects-in-key-order
 

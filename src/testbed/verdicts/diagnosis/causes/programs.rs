@@ -649,7 +649,7 @@ pub(crate) fn why_done_late(case: &Case<'_>, group: &str, anomaly: &DoneOutOfOrd
     } else if poll.id > overtaking {
         Cause::Redelivered
     } else if poll.node == case.history.event(overtaking).node {
-        Cause::ParallelWorkers
+        Cause::ReorderedByProgram
     } else {
         Cause::ReprocessedAfterRebalance
     };
