@@ -30,9 +30,6 @@ pub fn generate(seed: u64) -> Generated {
             scenario += &step(at + 190, "reset", "links = ['billing/1 <-> b1']");
         }
     }
-    // Both trials then have the same timers until the further steps. A pending timer may change the order of others that
-    // share a deadline.
-    scenario += &step(LATER * 1000, "note", "say = 'later'");
     Generated { scenario, further_steps: generator.further_steps() }
 }
 

@@ -328,7 +328,7 @@ pub struct GroupPlan {
     /// The members, as a count or a list of names. Their machines are named `billing/1`, `billing/2`, and so on.
     #[schemars(schema_with = "members")]
     pub members: Vec<String>,
-    /// How many of those, counted from the last, do not start at the time in `start`. Only a step starts them. A check
+    /// How many of those, counted from the last, do not start at the time or the event in `start`. Only a step starts them. A check
     /// sets it in the trials whose faults need no second member.
     #[serde(default, skip_serializing_if = "is_default")]
     pub spare_members: usize,

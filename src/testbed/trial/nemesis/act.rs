@@ -18,6 +18,12 @@ use crate::{
     workload::{Actors, Progress, is_harmless},
 };
 
+/// The deadline of the timer while no step is timed.
+///
+/// Timers with one deadline fire in an order that depends on the shape of madsim's heap. That shape depends on how many later
+/// timers there are, but not on how late they are. So with this one always set, a further step changes nothing before its time.
+const NEVER: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+
 /// The nemesis, shared between the recorder, which passes it events, and the task for timed steps.
 pub(crate) struct Nemesis {
     pub(super) machines: Machines,
@@ -107,7 +113,7 @@ impl Nemesis {
     pub(crate) async fn run_timers(self: Arc<Self>) {
         loop {
             // Virtual time starts with the trial.
-            let next = self.next_time().map_or(Instant::FAR_FUTURE, |at| Instant::default() + at);
+            let next = Instant::default() + self.next_time().unwrap_or(NEVER);
             tokio::select! {
                 biased;
                 () = self.changed.notified() => {}
@@ -337,7 +343,9 @@ impl Nemesis {
                 self.on_each(node, |node| self.actors.control(node).seek(*to));
             }
             Action::Start { actor } => {
-                self.actors.machines(actor).iter().for_each(|node| machines.start(node, cause));
+                let mut started = self.actors.machines(actor);
+                started.retain(|node| **node == **actor || !self.plan.is_spare(node));
+                started.iter().for_each(|node| machines.start(node, cause));
             }
             Action::Stop { node } => self.on_each(node, |node| {
                 machines.shut_down(node, cause);

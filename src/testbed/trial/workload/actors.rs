@@ -39,6 +39,9 @@ impl Actors {
             let members = group.members.iter().map(|member| member.as_str().into());
             actors.add(name, members.collect(), &group.start);
         }
+        for (_, started) in actors.waiting.lock().iter_mut() {
+            started.retain(|machine| !plan.is_spare(machine));
+        }
         for (name, reader) in &plan.readers {
             actors.add(name, vec![name.as_str().into()], &reader.start);
         }
