@@ -85,7 +85,16 @@ impl Judge<'_> {
 
     /// True if a write is for a bad record, and is no permitted outcome of that.
     pub fn exceeds_bad_records(&self, write: &Write) -> bool {
-        self.bad_records(write).into_iter().any(|work| !self.is_outcome(write, work))
+        let (works, inputs) = (self.bad_records(write), &self.ledger.inputs);
+        // Bad records of different rounds may have the same key, and the write is then for only one of them.
+        let shares_key = |one: InputIndex, other: InputIndex| {
+            one == other
+                || (inputs[one].key().next().is_some() && inputs[one].key().eq(inputs[other].key()))
+        };
+        let is_explained = |work| {
+            works.iter().any(|other| shares_key(work, *other) && self.is_outcome(write, *other))
+        };
+        !works.iter().copied().all(is_explained)
     }
 
     fn is_outcome(&self, write: &Write, work: InputIndex) -> bool {
