@@ -346,7 +346,7 @@ fn a_database_gets_the_projects_migrations_and_a_foreign_key_is_not_varied() {
     let parts = [
         "From local.env: MODE, DATABASE_URL.",
         "At localhost:15432: postgres, database office, initialised from migrations.",
-        "Varied in paid.jsonl:1: order_id.",
+        "Each copy of paid.jsonl:1 gets new values in: order_id.",
         "table parcels: ",
         "duplicates work",
     ];
@@ -379,7 +379,7 @@ fn braces_in_a_sample_are_text_and_a_tombstone_keeps_the_check_from_passing() {
     assert_has(
         &report,
         &[
-            "Varied in paid.jsonl:1: order_id.",
+            "Each copy of paid.jsonl:1 gets new values in: order_id.",
             "input paid.jsonl:2 is not tested: it is a tombstone",
             "--respond for localhost/v1/rats",
         ],

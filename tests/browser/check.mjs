@@ -73,9 +73,9 @@ assert.match(await text(".claims"), /✓ mailer loses nothing/);
 assert.match(await text(".outputs"), /POST mail\/send: at least once/);
 await page.locator(`${row("SIGKILL")} a`).first().click();
 assert.match(await text(".detail .result"), /mailer duplicates work.* allowed$/);
-assert.equal(await text(".strip .named"), "2×");
+assert.match(await text(".strip .named"), /^#\d+ 2×$/);
 assert.equal(await page.locator(".failure, .bad").count(), 0);
-assert.ok(!(await page.content()).includes("expects something else"));
+assert.ok(!(await page.content()).includes("not the expected result"));
 
 await openChanged("passing", "clean", (report) => {
   report.matrix.rows.forEach((it) => it.cells.fill({ status: "holds", findings: [] }));

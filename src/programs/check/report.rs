@@ -45,9 +45,11 @@ pub fn describe(plan: &Plan) -> String {
             (false, _) => format!(" For each record it {work}."),
             (true, true) if plan.is_unobserved(name) => " Its own work is not judged.".to_owned(),
             (true, true) if plan.contract.get(name).is_some_and(|it| it.is_saved()) => {
-                " Each record owes what its contract says.".to_owned()
+                " Each record must produce the outputs that the contract lists.".to_owned()
             }
-            (true, true) => " Each record owes what it causes in a serial run.".to_owned(),
+            (true, true) => {
+                " Each record must produce the same outputs as without faults.".to_owned()
+            }
             (true, false) => String::new(),
         };
         let topics = plan.topics_of(group).join(" and ");
@@ -61,9 +63,7 @@ pub fn describe(plan: &Plan) -> String {
         }
     }
     for name in plan.producers.keys().filter(|name| is_under_test(plan, name)) {
-        text += &format!(
-            "The producer {name} is judged by the records that were acknowledged to it.\n"
-        );
+        text += &format!("For the producer {name}, only acknowledged records are checked.\n");
     }
     text
 }
@@ -352,7 +352,7 @@ impl Outcome {
             ),
             Status::Holds => {
                 let others = tally.unchecked;
-                let others = (others > 0).then(|| format!("; {others} more had nothing to check"));
+                let others = (others > 0).then(|| format!("; {others} more did not test this"));
                 let is_mild = tally.claim.symptom == Symptom::Duplicate && !self.has_killed();
                 let limit = if is_mild { NOT_KILLED } else { "" };
                 (

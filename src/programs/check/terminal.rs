@@ -90,13 +90,13 @@ impl Screen {
             matrix.rows.iter().filter(|row| row.planned == 0 && !points.is_empty());
         let left = [
             (faults.planned.saturating_sub(faults.tried), "fault", ""),
-            (without_target.count(), "kind", " without a target"),
+            (without_target.count(), "kind", " of fault for which the program has no target"),
             (untried.len(), "other case", ""),
         ];
         let left = left.into_iter().filter(|(number, ..)| *number > 0);
         let left = Vec::from_iter(left.map(|(number, noun, rest)| count(number, noun) + rest));
-        let left =
-            (!left.is_empty()).then(|| format!(" Not tried: {} (--verbose).", left.join(", ")));
+        let left = (!left.is_empty())
+            .then(|| format!(" Not tried: {}. --verbose lists them.", left.join(", ")));
         let tried = format!(
             "Tried {} of {} and {} of {}{}.",
             faults.tried,

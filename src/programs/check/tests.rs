@@ -388,7 +388,7 @@ fn the_last_screen_counts_what_was_not_tried_and_names_no_fault() {
     let outcome = checked(&plan(COMMITS_LAST), &Options { pairs: 0, ..only(&[Fault::LeaderMove]) });
     let (text, share) = (text(&outcome), outcome.coverage.singles());
     let left = format!(". Not tried: {} faults, ", share.planned - share.tried);
-    assert!(text.contains(&left) && text.contains("kinds without a target"), "{text}");
+    assert!(text.contains(&left) && text.contains("kinds of fault for which"), "{text}");
     assert!(!text.contains("leader-move") && !text.contains("cluster-outage"), "{text}");
 }
 

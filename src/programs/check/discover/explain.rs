@@ -315,7 +315,7 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
                 "simulated http, as --respond says".into()
             }
             Protocol::Service(ServiceKind::Http) => format!(
-                "simulated http, which responds with {} and {{}}",
+                "a simulated HTTP service, which responds with status {} and the body {{}}",
                 draft.guesses.status.unwrap_or(200)
             ),
             Protocol::Service(kind) => format!("simulated {kind}"),
@@ -353,7 +353,8 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
                 Vec::from_iter(firsts.map(|(_, name)| &**name)).join(", ")
             })
             .filter(|names| !names.is_empty());
-        let note = fields.map(|it| format!("Varied in {}: {it}", chain.origins()));
+        let note =
+            fields.map(|it| format!("Each copy of {} gets new values in: {it}", chain.origins()));
         notes.extend(note.filter(|it| !notes.contains(it)));
         notes.extend(
             chain.is_linked().then(|| format!("One story, in this order: {}", chain.origins())),
