@@ -12,7 +12,7 @@ ARG BASE=python:3.11-slim-bookworm
 
 FROM rust:1-bookworm AS build
 WORKDIR /src
-# The binary embeds scenarios/lessons and scenarios/games, so .dockerignore must not exclude them.
+# The binary embeds scenarios/lessons and scenarios/exercises, so .dockerignore must not exclude them.
 COPY . .
 # The commit that `retrial --version` names, as "HASH DATE"; .git is not copied.
 ARG RETRIAL_COMMIT

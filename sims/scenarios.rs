@@ -10,32 +10,28 @@ use libtest_mimic::{Arguments, Trial};
 use retrial::{Sim, campaigns, check_campaign};
 use retrial_allocator as _;
 use retrial_plan::Tolerance;
+use retrial_report::as_expected;
+use retrial_scenario::Scenario;
+use retrial_trial::run_trial;
+use toml::{Table, Value};
 
 /// The number of seeds of a file in the first tier. Its faults are fixed, so further seeds vary little.
 const FIRST_SEEDS: u64 = 2;
 /// The seeds of a campaign in the first tier. Those of the second stay below these, so that none runs twice.
 const CAMPAIGN_SEEDS: Range<u64> = 1_000..1_003;
 
-/// The changes that win the game of lesson 30. Each of them is needed.
-const WINNING: [&str; 5] = [
-    "topics.payments.replication-factor=3",
-    "producers.shop.config.acks=all",
-    "producers.shop.config.enable.idempotence=true",
-    "producers.shop.config.delivery.timeout.ms=120000",
-    "groups.billing.app.loop=[\"poll\", \"process\", \"commit\"]",
-];
-
-/// How many of the game's seeds are run here; all of them would take a minute. With any one change missing, one of the
-/// first seeds fails.
-const SEEDS_TO_WIN: u64 = 100;
-const SEEDS_TO_LOSE: u64 = 12;
+/// The parts of each exercise's solution.
+const SOLUTIONS: &str = include_str!("solutions.toml");
 
 fn main() {
     let mut tests = Vec::new();
     for sim in Sim::load_dir("scenarios") {
         let (name, scenario) = (sim.name().replace('/', "::"), sim.scenario());
         // Real programs have to be built first, so `tests/examples.rs` runs their scenarios.
-        if scenario.game.is_some() || scenario.plan.has_programs() {
+        if scenario.plan.has_programs() {
+            continue;
+        } else if scenario.exercise.is_some() {
+            tests.push(Trial::test(&name, named(&name, move || check_exercise(&scenario))));
             continue;
         }
         // An expectation about a share of the seeds needs them all.
@@ -59,11 +55,6 @@ fn main() {
             named(&name, || _ = check_campaign(campaign, CAMPAIGN_SEEDS)),
         ));
     }
-    let game = "scenarios::the_game_is_won_with_five_changes_and_no_fewer";
-    tests.push(
-        Trial::test(game, named(game, the_game_is_won_with_five_changes_and_no_fewer))
-            .with_ignored_flag(true),
-    );
     libtest_mimic::run(&Arguments::from_args(), tests).exit()
 }
 
@@ -76,19 +67,32 @@ fn named<F: FnOnce() + Send + 'static>(
     || thread.spawn(test)?.join().map_err(|panic| resume_unwind(panic))
 }
 
-fn the_game_is_won_with_five_changes_and_no_fewer() {
-    let with = |changes: &[&str]| {
-        let game = Sim::load("scenarios/games/30-make-it-survive.scenario.toml");
-        assert!(changes.len() <= game.scenario().game.unwrap().changes);
-        let changes = changes.iter().map(|change| change.split_once('=').unwrap());
-        changes.fold(game, |game, (key, value)| game.set(key, value))
+/// An exercise fails as given, passes with its solution, and fails with any part of that left out. Its known seeds show each of those
+/// failures, and it cannot be solved by deleting its faults or its expectations.
+fn check_exercise(given: &Scenario) {
+    let file: Table = std::fs::read_to_string(&given.file).unwrap().parse().unwrap();
+    let solutions: Table = SOLUTIONS.parse().unwrap();
+    let solution = solutions[&given.plan.name].as_array().unwrap();
+    let exercise = given.exercise.as_ref().unwrap();
+    let passes = |mut file: Table, parts: &[Value], seeds: usize| {
+        let steps = Vec::from_iter(parts.iter().filter(|part| part.is_table()).cloned());
+        file.extend((!steps.is_empty()).then(|| ("step".into(), steps.into())));
+        let settings = Vec::from_iter(parts.iter().filter_map(Value::as_str).map(str::to_owned));
+        Scenario::load("solved", "solved", &file.to_string(), &settings).is_ok_and(|solved| {
+            let mut seeds = exercise.order(&given.seeds).take(seeds);
+            seeds.all(|seed| as_expected(&run_trial(&solved.plan, None, seed)))
+        })
     };
-    let is_lost = |game: Sim| (1..=SEEDS_TO_LOSE).any(|seed| !game.run(seed).is_as_expected());
-    assert!(is_lost(with(&[])));
-    with(&WINNING).check(1..=SEEDS_TO_WIN);
-    // Kafka's client rejects idempotence without acks=all.
-    for left_out in WINNING.into_iter().filter(|change| !change.ends_with("acks=all")) {
-        let changes = Vec::from_iter(WINNING.into_iter().filter(|change| *change != left_out));
-        assert!(is_lost(with(&changes)), "won without {left_out}");
+    let known = exercise.first_seeds.len().max(1);
+    assert!(!passes(file.clone(), &[], 1), "it passes as given");
+    assert!(passes(file.clone(), solution, usize::MAX), "its solution fails");
+    for left_out in solution {
+        let rest = Vec::from_iter(solution.iter().filter(|part| *part != left_out).cloned());
+        assert!(!passes(file.clone(), &rest, known), "it passes without {left_out}");
+    }
+    for deleted in [&["step", "chaos"][..], &["expect"]] {
+        let mut file = file.clone();
+        file.retain(|key, _| !deleted.contains(&key));
+        assert!(!passes(file, &[], usize::MAX), "it passes without {deleted:?}");
     }
 }

@@ -81,7 +81,7 @@ pub(super) enum Subcommands {
     /// Run scenarios or campaigns on Apache Kafka too, and list the differences
     #[command(after_help = sections("compare"))]
     Compare(Compare),
-    /// Edit a scenario in the browser and see its run, or play a game
+    /// Break a cluster in the browser, or solve an exercise
     #[command(after_help = sections("play"))]
     Play(Play),
     /// Write the lessons as HTML pages, in English and Chinese
@@ -573,16 +573,13 @@ pub(super) struct Compare {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Play {
-    /// A scenario file, or a lesson of `retrial list`
-    #[arg(value_name = "FILE")]
+    /// A scenario file with simulated clients, or a lesson or an exercise of `retrial list`
+    #[arg(value_name = "FILE", default_value = "00-playground")]
     pub file: PathBuf,
 
     /// The port to listen on, at 127.0.0.1 [default: a free port]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub port: u16,
-
-    #[command(flatten)]
-    pub network: Network,
 }
 
 #[derive(clap::Args, Debug)]

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use retrial_report::Origin;
-use retrial_report::viewer::{Catalogue, Entry, Link, contents};
+use retrial_report::viewer::{Catalogue, Entry, Link, Section, contents};
 
 use super::page::{RecordedRun, page, run_all};
 use super::scenarios::{self, Loaded};
@@ -40,31 +40,68 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
     }
     let zh = args.dir.join("zh");
+    let exercises = Vec::from_iter(lessons.extract_if(.., |one| one.scenario.exercise.is_some()));
     let files: Vec<String> = lessons.iter().map(|lesson| file_of(&lesson.origin)).collect();
+    let first_hour =
+        Vec::from_iter((0..lessons.len()).filter(|index| is_in_first_hour(&lessons[*index])));
     for (index, lesson) in lessons.iter().enumerate() {
-        let ran = run_all(&lesson.scenario, None);
-        let next = files.get(index + 1).map(String::as_str);
-        write(&args.dir, lesson, &ran, TO_CHINESE, next, None)?;
-        write(&zh, lesson, &ran, TO_ENGLISH, next, Some(&chinese))?;
+        let ran = run_all(&lesson.scenario);
+        let onward = first_hour.iter().skip_while(|own| **own != index).nth(1);
+        let next = [
+            ("Next in the first hour", onward.map(|next| &files[*next])),
+            ("Next lesson", files.get(index + 1)),
+        ];
+        let next = next.into_iter().filter_map(|(text, file)| Some((text, file?))).enumerate();
+        let next = Vec::from_iter(next.map(|(place, (text, href))| Link {
+            text,
+            href,
+            is_next: place == 0,
+        }));
+        write(&args.dir, lesson, &ran, TO_CHINESE, &next, None)?;
+        write(&zh, lesson, &ran, TO_ENGLISH, &next, Some(&chinese))?;
         streams.print(&format!("{}  {}\n", files[index], lesson.scenario.title))?;
     }
-    let entries = lessons.iter().zip(&files).map(|(Loaded { scenario, .. }, file)| Entry {
-        title: &scenario.title,
-        takeaway: scenario.takeaway.as_deref(),
-        file,
-    });
-    let entries: Vec<_> = entries.collect();
+    let entries =
+        Vec::from_iter(lessons.iter().zip(&files).map(|(lesson, file)| entry(lesson, Some(file))));
+    let sections = [
+        Section {
+            heading: "The first hour",
+            about: "Start here. These lessons cover order, at most once, at least once and exactly once.",
+            entries: first_hour.iter().map(|index| entries[*index]).collect(),
+        },
+        Section {
+            heading: "Exercises",
+            about: "Repair a system, or find the fault that breaks it. For these you need Retrial on your computer.",
+            entries: exercises.iter().map(|exercise| entry(exercise, None)).collect(),
+        },
+        Section { heading: "All lessons", about: "Each lesson takes about ten minutes.", entries },
+    ];
     for (dir, other, language) in [(&args.dir, TO_CHINESE, None), (&zh, TO_ENGLISH, Some(&chinese))]
     {
         let address = format!("{}index.html", other.dir);
         let beside = Link { text: other.name, href: &address, is_next: false };
-        outputs::write(&dir.join("index.html"), &contents(&entries, &[beside], language))?;
+        outputs::write(&dir.join("index.html"), &contents(&sections, &[beside], language))?;
     }
     for text in chinese.missing() {
         streams.eprint(&format!("no Chinese translation: {text}\n"))?;
     }
     streams.print(&format!("\nopen {}\n", args.dir.join("index.html").display()))?;
     Ok(Exit::AsExpected)
+}
+
+fn is_in_first_hour(lesson: &Loaded) -> bool {
+    let name = &lesson.scenario.plan.name;
+    lessons::FIRST_HOUR.contains(&lessons::number(name))
+        && lessons::ALL.iter().any(|own| own.name == name)
+}
+
+fn entry<'a>(Loaded { scenario, .. }: &'a Loaded, file: Option<&'a str>) -> Entry<'a> {
+    Entry {
+        number: lessons::number(&scenario.plan.name),
+        title: &scenario.title,
+        question: scenario.predict.as_ref().map(|question| question.ask.as_str()),
+        file,
+    }
 }
 
 fn file_of(origin: &Origin) -> String {
@@ -80,13 +117,13 @@ fn write(
     lesson: &Loaded,
     ran: &[RecordedRun],
     other: OtherLanguage,
-    next: Option<&str>,
+    next: &[Link],
     language: Option<&Catalogue>,
 ) -> anyhow::Result<()> {
     let file = file_of(&lesson.origin);
     let beside = format!("{}{file}", other.dir);
     let mut links = vec![Link { text: "All lessons", href: "index.html", is_next: false }];
-    links.extend(next.map(|address| Link { text: "Next lesson", href: address, is_next: true }));
+    links.extend(next);
     links.push(Link { text: other.name, href: &beside, is_next: false });
     let html = page(&lesson.scenario, &lesson.origin, ran, &links, language);
     outputs::write(&dir.join(file), &html)

@@ -39,7 +39,6 @@ impl Consent {
             Subcommands::Hunt(hunt) => Some(hunt.network.real_services),
             Subcommands::Replay(replay) => Some(replay.network.real_services),
             Subcommands::Compare(compare) => Some(compare.network.real_services),
-            Subcommands::Play(play) => Some(play.network.real_services),
             Subcommands::Book(book) => Some(book.network.real_services),
             _ => None,
         };

@@ -160,11 +160,13 @@ fn examples(command: &str) -> &'static [Example] {
              "retrial compare 14-auto-commit --kafka 4.4.0"),
         ],
         "play" => &[
-            ("Edit a lesson at the address that is printed",
-             "retrial play 14-auto-commit"),
+            ("Break a healthy cluster, at the address that is printed",
+             "retrial play"),
+            ("Solve the first exercise",
+             "retrial play e01"),
         ],
         "book" => &[
-            ("Write the lessons and the games; then open site/index.html",
+            ("Write the lessons; then open site/index.html",
              "retrial book site"),
         ],
         "list" => &[

@@ -1,4 +1,4 @@
-//! The lessons and games that come with the binary. A file or directory of the same name takes precedence.
+//! The lessons and exercises that come with the binary. A file or directory of the same name takes precedence.
 
 use std::path::Path;
 
@@ -32,6 +32,7 @@ macro_rules! lesson {
 
 /// A test compares this list with the directories, which saves a build script.
 pub(super) static ALL: &[Lesson] = &[
+    lesson!("lessons", "00-playground"),
     lesson!("lessons", "01-a-topic-is-a-few-logs"),
     lesson!("lessons", "02-same-key-same-partition"),
     lesson!("lessons", "03-records-without-a-key"),
@@ -61,14 +62,36 @@ pub(super) static ALL: &[Lesson] = &[
     lesson!("lessons", "27-transactions"),
     lesson!("lessons", "28-read-process-write-once"),
     lesson!("lessons", "29-where-exactly-once-ends"),
+    lesson!("lessons", "30-compaction"),
     lesson!("lessons", "31-a-queue"),
-    lesson!("games", "30-make-it-survive"),
+    lesson!("exercises", "e01-lose-no-order"),
+    lesson!("exercises", "e02-charge-a-customer-twice"),
+    lesson!("exercises", "e03-survive-a-broker"),
+    lesson!("exercises", "e04-lose-an-acknowledged-order"),
+    lesson!("exercises", "e05-write-each-order-once"),
+    lesson!("exercises", "e06-keep-the-order"),
+    lesson!("exercises", "e07-break-acks-all"),
+    lesson!("exercises", "e08-make-it-survive"),
+    lesson!("exercises", "e09-charge-once"),
+    lesson!("exercises", "e10-exactly-once"),
 ];
 
-/// Returns the lesson with this name, such as `05-segments`, or with this number.
+/// The numbers of the lessons for a first hour: what a log is, order, the three delivery semantics, and `acks`.
+pub(super) const FIRST_HOUR: [&str; 6] = ["01", "04", "12", "13", "20", "28"];
+
+/// Returns the number with which the name of a lesson begins: `05`, or `e01` for an exercise.
+pub(super) fn number(name: &str) -> &str {
+    name.split('-').next().unwrap_or(name)
+}
+
+/// Returns the lesson with this name, such as `05-segments`, or with this number. Its leading zero may be left out.
 pub(super) fn find(path: &Path) -> Option<&'static Lesson> {
     let wanted = path.to_str().filter(|_| !path.exists())?;
-    ALL.iter().find(|it| it.name == wanted || it.name[..2] == format!("{wanted:0>2}"))
+    let padded = match wanted.strip_prefix('e') {
+        Some(digits) => format!("e{digits:0>2}"),
+        None => format!("{wanted:0>2}"),
+    };
+    ALL.iter().find(|lesson| lesson.name == wanted || number(lesson.name) == padded)
 }
 
 /// True for the whole name of a lesson. Where a campaign may stand, a number is that of a historical bug.

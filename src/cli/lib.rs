@@ -16,7 +16,8 @@
 //! | `hunt`, `journal` | `hunt`, and the checkpoint from which it resumes |
 //! | `shrink` | `shrink`: reduces a failing trial |
 //! | `replay`, `compare` | commands that compare two runs |
-//! | `play`, `book`, `page` | HTML pages and games |
+//! | `play`, `book`, `page` | the playground, and HTML pages |
+//! | `exercise` | judges an exercise, for `run` and `play` |
 //! | `list`, `lint`, `explain`, `manual` | commands that run no trial, including `schema`, `completions` and `man` |
 //! | `consent`, `variables`, `secrets` | what the command line allows and gives a scenario; masking of what looks secret |
 //! | `lessons` | the lessons that come with the binary |
@@ -37,6 +38,7 @@ mod consent;
 #[cfg(feature = "programs")]
 mod contract;
 mod dispatch;
+mod exercise;
 mod exit;
 mod explain;
 mod help;

@@ -39,8 +39,11 @@ pub(super) fn list(args: &List, streams: &mut Streams) -> anyhow::Result<Exit> {
         streams.print(&layout.finish(text))?;
     }
     if lessons::is_directory(&args.dir) {
-        streams
-            .eprint("\nRun one with `retrial run NAME`, or edit it with `retrial play NAME`.\n")?;
+        streams.eprint(&format!(
+            "\nOpen one in the browser with `retrial play NUMBER`, or run it with `retrial run NUMBER`.\n\
+             For a first hour, take the lessons {}. Then solve the exercises, from e01 on.\n",
+            lessons::FIRST_HOUR.join(", ")
+        ))?;
     }
     Ok(exit)
 }

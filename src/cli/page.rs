@@ -26,13 +26,12 @@ pub(super) fn run_traced(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> 
     (Report::new(trial), messages)
 }
 
-/// Runs a scenario and its variants. If a seed is given, runs only the base scenario with that seed.
-pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<RecordedRun> {
-    let variants = scenario.variants.iter().filter(|_| seed.is_none());
-    let variants = variants.map(|variant| (Some(variant.id.as_str()), &variant.plan));
-    let seed = seed.unwrap_or(scenario.plan.run.seed);
+/// Runs a scenario and its variants.
+pub(super) fn run_all(scenario: &Scenario) -> Vec<RecordedRun> {
+    let variants =
+        scenario.variants.iter().map(|variant| (Some(variant.id.as_str()), &variant.plan));
     let all = [(None, &scenario.plan)].into_iter().chain(variants);
-    all.map(|(variant, plan)| run_one(plan, variant, seed)).collect()
+    all.map(|(variant, plan)| run_one(plan, variant, scenario.plan.run.seed)).collect()
 }
 
 /// Renders the page; in English if `language` is `None`.
@@ -43,7 +42,18 @@ pub(super) fn page(
     links: &[Link],
     language: Option<&Catalogue>,
 ) -> String {
-    let page = Page {
+    let shown = ran.iter().map(|(report, messages)| PageRun {
+        report,
+        origin,
+        about: description(scenario, report.trial.variant.as_deref()),
+        messages,
+    });
+    Page { links, language, ..frame(scenario) }.html(&shown.collect::<Vec<_>>())
+}
+
+/// Returns the texts of a scenario's page.
+pub(super) fn frame(scenario: &Scenario) -> Page<'_> {
+    Page {
         title: &scenario.title,
         summary: scenario.summary.as_deref(),
         takeaway: scenario.takeaway.as_deref(),
@@ -52,15 +62,7 @@ pub(super) fn page(
             options: &it.options,
             answer: it.answer,
         }),
-        is_game: scenario.game.is_some(),
-        links,
-        language,
-    };
-    let shown = ran.iter().map(|(report, messages)| PageRun {
-        report,
-        origin,
-        about: description(scenario, report.trial.variant.as_deref()),
-        messages,
-    });
-    page.html(&shown.collect::<Vec<_>>())
+        links: &[],
+        language: None,
+    }
 }

@@ -70,7 +70,6 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             summary: None,
             takeaway: None,
             question: None,
-            is_game: false,
             links: &[],
             language: None,
         };

@@ -18,7 +18,7 @@ use super::junit::{CaseResult, FirstFailure, Junit};
 use super::page::{RecordedRun, page, run_one, run_traced};
 use super::scenarios::{self, Loaded, description};
 use super::sweep::{self, Case, Format};
-use super::{exit::Exit, lessons, outputs, streams::Streams};
+use super::{exercise, exit::Exit, lessons, outputs, streams::Streams};
 
 pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
     let reports = [("--junit", &args.junit), ("--trace", &args.trace), ("--html", &args.html)];
@@ -33,7 +33,7 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
     // Fail before the trials if the file is not writable. This also replaces the results of an earlier run, and remains
     // if the process is killed.
     write_error("unfinished", "the run ended before it had results", String::new())?;
-    let (loaded, cases) = match prepare(args, streams) {
+    let (loaded, mut cases) = match prepare(args, streams) {
         Ok(Ok(prepared)) => prepared,
         Ok(Err(problems)) => {
             let texts: Vec<String> = problems.iter().map(ToString::to_string).collect();
@@ -52,6 +52,15 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
             return Err(error);
         }
     };
+    if is_full_report(args) && args.seed.is_none() && loaded[0].scenario.exercise.is_some() {
+        let failure = exercise::first_failure(&loaded[0].scenario, sweep::threads(args.jobs));
+        let seed = failure.unwrap_or(*loaded[0].scenario.seeds.start());
+        cases.iter_mut().for_each(|case| case.seeds = seed..=seed);
+        let result = exercise::result(&loaded[0].scenario, failure, &layout);
+        let exit = report_in_full(args, &loaded[0], &cases, streams)?;
+        streams.print(&result)?;
+        return Ok(exit);
+    }
     if is_full_report(args) {
         return report_in_full(args, &loaded[0], &cases, streams);
     }
@@ -129,11 +138,11 @@ fn use_seeds_of_files(
     let mut left_out = 0;
     for Loaded { scenario, origin } in loaded {
         let (file, seeds, own) = (&origin.file, &scenario.seeds, scenario.plan.run.seed);
-        if *seeds == (own..=own) || (is_one_file(args) && scenario.game.is_none()) {
+        if *seeds == (own..=own) || (is_one_file(args) && scenario.exercise.is_none()) {
             continue;
         }
         // Retrial's own tests run the thousands of trials of its lessons.
-        let is_lesson = scenario.game.is_none() && lessons::is_name(Path::new(file));
+        let is_lesson = scenario.exercise.is_none() && lessons::is_name(Path::new(file));
         if is_lesson || (args.trace.is_some() && !is_full_report(args)) {
             left_out += 1;
         } else {
@@ -150,7 +159,7 @@ fn use_seeds_of_files(
     Ok(())
 }
 
-/// Leaves out the games that come with Retrial, unless they are named. They fail until a copy of them is solved.
+/// Leaves out the exercises that come with Retrial, unless they are named. They fail until a copy of them is solved.
 fn set_exercises_apart(
     loaded: &mut Vec<Loaded>,
     named: &[PathBuf],
@@ -158,16 +167,15 @@ fn set_exercises_apart(
 ) -> io::Result<()> {
     let is_exercise = |one: &mut Loaded| {
         let file = Path::new(&one.origin.file);
-        one.scenario.game.is_some()
+        one.scenario.exercise.is_some()
             && lessons::is_name(file)
             && !named.iter().any(|path| path == file)
     };
-    loaded.extract_if(.., is_exercise).try_for_each(|Loaded { origin, .. }| {
-        let name = origin.file;
-        streams.eprint(&format!(
-            "note: {name} is an exercise, and is not run. Solve it with `retrial play {name}`\n"
-        ))
-    })
+    match loaded.extract_if(.., is_exercise).count() {
+        0 => Ok(()),
+        _ => streams
+            .eprint("note: the exercises are not run. Solve the first with `retrial play e01`\n"),
+    }
 }
 
 /// Prepares a release of Apache Kafka, downloading it if necessary, and returns the override that selects it in a plan.

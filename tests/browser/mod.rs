@@ -4,34 +4,16 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Command, Stdio};
 use std::{net::TcpStream, path::Path};
 
+use serde_json::json;
+
 use crate::clients::environment::{chromium, node_modules, python};
 use crate::clients::program;
 use crate::clients::program::Process;
 
 const LESSON: &str = "scenarios/lessons/12-commit-before-processing.scenario.toml";
 
-/// A game that is won with any change.
-const GAME: &str = "
-scenario = 1
-title = \"Change anything\"
-[game]
-changes = 1
-[run]
-seeds = \"1..=60\"
-[cluster]
-brokers = 1
-[topics.orders]
-partitions = 1
-[producers.shop]
-topic = \"orders\"
-records = 10
-config.acks = 1
-config.enable.idempotence = false
-[[expect]]
-fact = \"log-end\"
-of = \"orders-0\"
-is = 10
-";
+const SCENARIO: &str =
+    "scenario = 1\n[topics.orders]\n[producers.shop]\ntopic = 'orders'\nrecords = 10\n";
 
 /// Runs `retrial` in the project's root directory.
 fn retrial() -> Command {
@@ -75,9 +57,11 @@ fn the_page_of_a_check_leads_from_its_result_to_the_violation() {
     browse("check.mjs", dir.path());
 }
 
-/// Starts `retrial play`. Returns the address of its page.
-fn play(file: &Path) -> (Process, String) {
-    let mut server = Process::start(retrial().arg("play").arg(file).stdout(Stdio::piped()));
+/// Starts `retrial play` in a directory. Returns the address of its page.
+fn play(directory: &Path, file: &str) -> (Process, String) {
+    let mut command = retrial();
+    let mut server =
+        Process::start(command.current_dir(directory).args(["play", file]).stdout(Stdio::piped()));
     let mut line = String::new();
     BufReader::new(server.0.stdout.take().unwrap()).read_line(&mut line).unwrap();
     let address = line.split(' ').next().unwrap();
@@ -86,21 +70,16 @@ fn play(file: &Path) -> (Process, String) {
 
 #[test]
 #[ignore = "needs Chromium and Node.js"]
-fn a_scenario_is_changed_run_won_and_kept_in_the_browser() {
+fn clicks_break_the_cluster_and_the_saved_file_repeats_their_run() {
     let dir = tempfile::tempdir().unwrap();
-    let [game, scenario] = ["game", "scenario"].map(|name| dir.path().join(name));
-    std::fs::write(&game, GAME).unwrap();
-    // With Windows line endings.
-    let text = GAME.replace("[game]\nchanges = 1\n", "").replace('\n', "\r\n");
-    std::fs::write(&scenario, &text).unwrap();
-    let (_one, scenario_page) = play(&scenario);
-    let (_other, game_page) = play(&game);
-    let addresses = format!("{scenario_page} {game_page}");
+    let servers = ["00", "20", "e01", "e02"].map(|lesson| play(dir.path(), lesson));
+    let addresses = Vec::from_iter(servers.iter().map(|(_, address)| address.as_str())).join(" ");
     let printed = browse("play.mjs", addresses.as_ref());
+    let (printed, digest) = printed.trim_end().rsplit_once("\ndigest: ").unwrap();
     insta::assert_snapshot!(printed);
-    let kept = std::fs::read_to_string(&scenario).unwrap();
-    assert_eq!(kept, text.replace("records = 10", "records = 7"));
-    assert_eq!(std::fs::read_to_string(&game).unwrap(), GAME);
+    let again =
+        program::run(retrial().current_dir(&dir).args(["run", "00-playground.scenario.toml"]));
+    assert!(again.unwrap().contains(&format!("trace {digest}")));
 }
 
 /// Sends a raw HTTP request. Returns the response's status and body.
@@ -119,10 +98,11 @@ fn call(address: &str, head: &str, body: &str) -> String {
 fn a_change_of_the_file_needs_the_pages_origin_and_the_current_text() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("scenario");
-    let text = GAME.replace("[game]\nchanges = 1\n", "");
-    std::fs::write(&file, &text).unwrap();
-    let (_server, address) = play(&file);
-    let keep = |before: &str| serde_json::to_string(&[before, "new"]).unwrap();
+    // With Windows line endings, which the page does not have.
+    let (text, on_disk) = (SCENARIO.to_owned(), SCENARIO.replace('\n', "\r\n"));
+    std::fs::write(&file, &on_disk).unwrap();
+    let (_server, address) = play(dir.path(), "scenario");
+    let keep = |before: &str| serde_json::to_string(&[before, "new\n"]).unwrap();
     let own = "POST /SECRET/save HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play";
     for (head, body, status) in [
         ("GET /SECRET/ HTTP/1.1\r\nHost: evil.example", String::new(), "403"),
@@ -134,10 +114,31 @@ fn a_change_of_the_file_needs_the_pages_origin_and_the_current_text() {
         (own, "no texts".to_owned(), "400"),
     ] {
         assert_eq!(call(&address, head, &body), status, "{head}");
-        assert_eq!(std::fs::read_to_string(&file).unwrap(), text);
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), on_disk);
     }
     assert_eq!(call(&address, own, &keep(&text)), "200");
-    assert_eq!(std::fs::read_to_string(&file).unwrap(), "new");
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), "new\r\n");
+}
+
+#[test]
+fn no_request_starts_a_program() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_server, address) = play(dir.path(), "00");
+    let head = |path| format!("POST /SECRET/{path} HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play");
+    let run = |request: serde_json::Value| call(&address, &head("run"), &request.to_string());
+    assert_eq!(run(json!({ "text": SCENARIO })), "200");
+    for more in [
+        "[groups.billing]\ntopics = ['orders']\nprogram = ['true']",
+        "[servers.db]\nkind = 'redis'",
+        "[run]\napache-kafka = '4.4.0'",
+    ] {
+        let text = format!("{SCENARIO}{more}");
+        assert!(retrial_scenario::Scenario::load("valid", "valid", &text, &[]).is_ok(), "{text}");
+        assert_eq!(run(json!({ "text": text })), "422", "{text}");
+        assert_eq!(call(&address, &head("judge"), &text), "400", "{text}");
+    }
+    let edit = json!({ "set": { "key": "run.apache-kafka", "value": "4.4.0" } });
+    assert_eq!(run(json!({ "text": SCENARIO, "edit": edit })), "422");
 }
 
 #[test]

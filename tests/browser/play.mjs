@@ -1,53 +1,129 @@
-// Plays with `retrial play` as a person would, and prints what its page says.
-// Usage: node play.mjs "SCENARIO GAME" CHROMIUM, with the two addresses
+// Plays with `retrial play` as a student would, and prints what its page says.
+// Usage: node play.mjs "PLAYGROUND LESSON REPAIR BREAK" CHROMIUM, with the addresses of 00, 20, e01 and e02
 
 import { createRequire } from "node:module";
 
 const { chromium } = createRequire(`${process.env.NODE_PATH}/`)("playwright-core");
 const [, , addresses, executablePath] = process.argv;
-const [scenario, game] = addresses.split(" ");
+const [playground, lesson, repair, breaking] = addresses.split(" ");
 const browser = await chromium.launch({ executablePath });
 const page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
 page.on("pageerror", (error) => console.log("error:", error.message));
+page.on("dialog", (dialog) => (console.log("it warns:", dialog.type()), dialog.accept()));
 
-const text = async (selector) => (await page.locator(selector).first().innerText()).replace(/\s+/g, " ");
-const state = page.locator("output").first();
-const says = (what) => state.filter({ hasText: what }).waitFor();
-const result = () => page.frameLocator("iframe").locator(".verdicts > li", { hasText: "log-end" }).first().innerText();
-const change = async (from, to) => {
-  const area = page.locator("textarea");
-  await area.fill((await area.inputValue()).replace(from, to));
+const text = async (selector) => (await page.locator(selector).allInnerTexts()).join(" | ").replace(/\s+/g, " ").trim();
+const button = (name) => page.getByRole("button", { name });
+const file = () => page.getByLabel("Scenario file").inputValue();
+const verdicts = () => text(".semantics b");
+const digest = () => text(".repeat code:last-child");
+const drawn = () => page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve))));
+const idle = () => page.locator(".stage").waitFor();
+
+/** Does something that changes the run, and waits for the new one. */
+const change = async (act) => {
+  const before = await digest();
+  await act();
+  await page.locator(".repeat", { hasNotText: before }).waitFor();
+};
+/** Steps forward with the keyboard, until the picture has this many of something. */
+const stepUntil = async (selector, count) => {
+  await page.getByLabel("Time").focus();
+  while ((await page.locator(selector).count()) < count) {
+    await page.keyboard.press("ArrowRight");
+    await drawn();
+  }
+};
+const choose = (machine, item) =>
+  change(async () => {
+    await page.locator(`[data-machine="${machine}"] .name`).click();
+    await page.getByRole("menuitem", { name: item, exact: true }).click();
+  });
+const goTo = (key) => page.getByLabel("Time").press(key).then(drawn);
+const judge = async () => {
+  await button("Check my solution").click();
+  await drawn();
+  await page.locator(".result b").waitFor();
+  return text(".result b");
 };
 
-await page.goto(scenario);
-await says("up to date");
-console.log("at first:", await result());
-await change("records = 10", "records = ten");
-await says("error");
-console.log("a mistake:", await text(".problems li"));
-await change("records = ten", "records = 7");
-await says("up to date");
-console.log("seven records:", await result());
-await page.keyboard.press("Control+s");
-await page.locator("button:disabled", { hasText: "Save" }).waitFor();
-await page.reload();
-await says("up to date");
-console.log("kept, and loaded again:", await result());
+await page.goto(playground);
+await idle();
+const healthy = await digest();
+console.log("at first:", await verdicts());
+await button("Play").click();
+await page.locator(".flight").first().waitFor();
+await button("Pause").click();
+await goTo("Home");
+// As in docs/guides/lessons.md: until #4 has its tick.
+await stepUntil(".ledgers .once", 5);
+const past = await text(".stage .strip tr");
+await choose("billing/1", "Crash");
+console.log("after a crash:", await verdicts(), await text(".machine.down .name, .machine.down .state"));
+console.log("the past is the same:", (await text(".stage .strip tr")) === past);
+console.log("the file ends with:", (await file()).trim().split("\n").slice(-2).join(", "));
+await change(() => page.getByLabel("poll → commit → process").click());
+console.log("committing first:", await verdicts());
+await change(() => button("Undo").click());
+await change(() => page.keyboard.press("Control+z"));
+console.log("both undone:", (await digest()) === healthy, await button("Undo").isDisabled());
 
-await page.goto(game);
-await says("up to date");
-console.log("the fields:", (await page.locator(".field label").allInnerTexts()).join(", "));
-const judge = page.getByRole("button", { name: "Run all seeds" });
-await page.getByLabel("partitions").fill("0");
-await says("error");
-console.log("a mistake:", await text(".problems li"), await judge.isDisabled());
-await page.getByRole("button", { name: "undo" }).click();
-await page.getByLabel("acks").selectOption("all");
-await page.getByLabel("enable.idempotence").check();
-console.log("one change too many:", await text(".game p:nth-of-type(2)"), await judge.isDisabled());
-await page.getByLabel("enable.idempotence").uncheck();
-await says("up to date");
-await judge.click();
-await page.locator(".won").waitFor();
-console.log("one change:", await text(".changed"), await text(".won"));
+await change(async () => {
+  await page.locator("[data-machine=b1] .name").focus();
+  for (const key of ["Enter", "ArrowDown", "ArrowDown", "Enter"]) {
+    await page.keyboard.press(key);
+    await page.waitForFunction(() => !document.querySelector(".menu") || document.activeElement.matches("[role=menuitem]"));
+  }
+});
+console.log("with the keyboard:", await text(".machine.paused .name, .machine.paused .state"));
+await choose("b1", "Resume");
+await change(() => page.locator('[data-link="b1 <-> shop"], [data-link="shop <-> b1"]').dispatchEvent("click"));
+console.log("cut links:", await page.locator(".wire.cut").count());
+await choose("shop", "Heal the link to b1");
+console.log("after a heal:", await page.locator(".wire.cut").count());
+await change(() => button("Add a member to billing").click());
+console.log("members:", await text(".members .name"));
+const valid = await file();
+await page.getByLabel("Scenario file").fill(valid.replace("records = 16", "records = ten"));
+console.log("a mistake:", await page.locator(".problems button").first().innerText());
+await button("Undo").click();
+await page.locator(".problems button").waitFor({ state: "detached" });
+await page.keyboard.press("Control+s");
+await page.locator("output", { hasText: "Saved" }).waitFor();
+await page.reload();
+await idle();
+console.log("saved, and loaded again:", (await file()) === valid);
+const saved = await digest();
+
+await page.goto(lesson);
+await page.locator(".question").waitFor();
+console.log("a lesson asks first:", await text(".question p"), await page.locator("h1, textarea").count());
+await page.locator(".question button").nth(1).click();
+await button("See it happen").click();
+await idle();
+await goTo("End");
+const lost = await page.locator(".ledgers .is-x b").allInnerTexts();
+const processed = await page.locator(".ledgers .once b").allInnerTexts();
+console.log("no lost record has a tick:", lost.length > 0 && processed.length > 0 && lost.every((label) => !processed.includes(label)));
+await page.locator(".ledgers .is-x button").last().click();
+await page.locator(".record").waitFor();
+console.log("the story of a lost record:", (await text(".record li")).replace(/[\d.]+s |@\d+/g, ""));
+await page.keyboard.press("Escape");
+await change(() => page.getByLabel("acks").selectOption("all"));
+console.log("with acks=all:", (await verdicts()).split(" | ")[0]);
+
+await page.goto(repair);
+await idle();
+console.log("an exercise:", await judge(), "It shows its hints:", (await file()).includes("hints"));
+await button("Show a hint").click();
+await page.locator(".exercise li").waitFor();
+console.log("a hint:", await text(".exercise li"));
+await change(() => page.getByLabel("poll → process → commit").click());
+console.log("repaired:", await judge());
+
+await page.goto(breaking);
+await idle();
+await stepUntil(".ledgers .once", 2);
+await choose("billing/1", "Crash");
+console.log("broken:", await judge(), "It shows its hints:", (await file()).includes("hints"));
+console.log("digest:", saved);
 await browser.close();

@@ -6,9 +6,10 @@ use super::super::{Exit, scenarios};
 use super::commands::{assert_has, output_of, retrial, text_of};
 
 #[test]
-fn every_lesson_and_game_of_the_repository_is_listed() {
-    let files =
-        scenarios::files(&["lessons", "games"].map(|it| format!("../../scenarios/{it}").into()));
+fn every_lesson_and_exercise_of_the_repository_is_listed() {
+    let files = scenarios::files(
+        &["lessons", "exercises"].map(|it| format!("../../scenarios/{it}").into()),
+    );
     let names: Vec<_> = files.unwrap().iter().map(|it| scenarios::name(it)).collect();
     let list = output_of(&["list"]);
     let listed = list.lines().filter_map(|it| it.split(' ').next()).filter(|it| !it.is_empty());
@@ -32,29 +33,29 @@ fn all_lessons_pass_and_the_exercise_runs_only_if_it_is_named() {
     let (exit, out, err) = retrial(&["run", "lessons", "--variant=base"]);
     assert_eq!(exit, Exit::AsExpected, "{out}{err}");
     assert_has(&out, &["01-a-topic-is-a-few-logs", "31-a-queue"]);
-    assert_has(&err, &["30-make-it-survive is an exercise", "run.seeds of 30 files are left out"]);
-    assert_eq!(retrial(&["run", "30-make-it-survive"]).2, "");
+    assert_has(&err, &["the exercises are not run", "run.seeds of 32 files are left out"]);
+    let (exit, out, _) = retrial(&["run", "e1"]);
+    assert_eq!(exit, Exit::NotAsExpected);
+    assert_has(&out, &["Not solved yet", "Hint: "]);
 }
 
 #[test]
-fn the_exercise_fails_with_fixes_that_pass_only_some_seeds() {
+fn an_exercise_is_solved_only_on_all_seeds_and_only_with_what_it_permits() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("mine.scenario.toml");
-    let text = text_of("../../scenarios/games/30-make-it-survive.scenario.toml".as_ref());
-    scenarios::write(&file, &text.replace("1..=1000", "1..=20")).unwrap();
-    let fixes = [
-        "--set=topics.payments.replication-factor=3",
-        "--set=producers.shop.config.acks=all",
-        "--set=producers.shop.config.enable.idempotence=true",
-        "--set=producers.shop.config.delivery.timeout.ms=120000",
-    ];
-    let run = |path: &Path, flag: &str| {
-        retrial(&[&["run", path.to_str().unwrap(), flag], &fixes[..]].concat()).0
-    };
-    let lucky = (1..=20).find(|seed| run(&file, &format!("--seed={seed}")) == Exit::AsExpected);
+    let text = text_of("../../scenarios/exercises/e01-lose-no-order.scenario.toml".as_ref());
+    scenarios::write(&file, &text).unwrap();
+    let run = |path: &Path, flag: &str| retrial(&["run", path.to_str().unwrap(), flag]);
+    let lucky = (1..=20).find(|seed| run(&file, &format!("--seed={seed}")).0 == Exit::AsExpected);
     for path in [dir.path(), &file] {
-        assert_eq!(run(path, &format!("--set=run.seed={}", lucky.unwrap())), Exit::NotAsExpected);
+        assert_eq!(run(path, &format!("--set=run.seed={}", lucky.unwrap())).0, Exit::NotAsExpected);
     }
+    let (exit, _, err) = run(&file, "--set=producers.shop.records=1");
+    assert_eq!(exit, Exit::BadInput);
+    assert_has(&err, &["You may change only groups.billing.app.loop"]);
+    let (exit, out, _) = run(&file, "--set=groups.billing.app.loop=['poll', 'process', 'commit']");
+    assert_eq!(exit, Exit::AsExpected);
+    assert_has(&out, &["Solved, on 20 seeds."]);
 }
 
 #[test]

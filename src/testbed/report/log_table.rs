@@ -151,8 +151,7 @@ impl<'a> LogTable<'a> {
 
     /// Returns the height of the table, assuming that its columns do not wrap.
     fn lines(&self) -> usize {
-        let rare =
-            [!self.records.late.is_empty(), !self.epochs.is_empty(), !self.records.lost.is_empty()];
+        let rare = [self.has_numbers(), !self.epochs.is_empty(), !self.records.lost.is_empty()];
         3 + self.rows.len() + rare.iter().filter(|it| **it).count()
     }
 
@@ -239,10 +238,16 @@ impl<'a> LogTable<'a> {
         let names = self.rows.iter().map(|row| width_of(&row.name));
         let label =
             names.chain([width_of(&self.records.partition.to_string()), 9]).max().unwrap_or(9) + 2;
-        let cell = (self.shown_end().0 - 1).max(0).to_string().len() + 1;
+        let columns = self.columns();
+        let texts = columns.iter().flatten().flat_map(|&offset| {
+            let counts = self.rows.iter().map(move |row| row.cell(offset));
+            let numbers = self.has_numbers().then(|| [self.number(offset), self.lost(offset)]);
+            counts.chain(numbers.into_iter().flatten()).chain([self.epoch(offset)])
+        });
+        let widest = texts.map(|(text, _)| width_of(&text)).max().unwrap_or(0);
+        let cell = (self.shown_end().0 - 1).max(0).to_string().len().max(widest) + 1;
         // Subtract the indent, the row labels and a margin.
         let space = layout.width.saturating_sub(4 + label + 2);
-        let columns = self.columns();
         if columns.is_empty() {
             out.push_str(&format!(
                 "    {}  empty, log-end {}\n\n",
@@ -270,11 +275,12 @@ impl<'a> LogTable<'a> {
         let note = match (transactions.is_empty(), has_aborted) {
             (true, _) => "",
             (false, false) => "C ends a transaction",
-            (false, true) => "□ is not committed; C and A end transactions",
+            (false, true) => "□ is aborted or open; C and A end transactions",
         };
         piece.line("log", Tone::Plain, |offset| self.logged(offset), note, out);
-        if !self.records.late.is_empty() {
-            piece.line("record", Tone::Plain, |offset| self.number(offset), "", out);
+        if self.has_numbers() {
+            let note = "by number";
+            piece.line("record", Tone::Plain, |offset| self.number(offset), note, out);
         }
         if !self.epochs.is_empty() {
             piece.line("epoch", Tone::Plain, |offset| self.epoch(offset), "", out);
@@ -282,7 +288,7 @@ impl<'a> LogTable<'a> {
         if !self.records.lost.is_empty() {
             let note =
                 format!("{} lost", text::count(self.records.lost.len(), "acknowledged record"));
-            piece.line("acked", Tone::Plain, |offset| self.acked(offset), &note, out);
+            piece.line("lost", Tone::Plain, |offset| self.lost(offset), &note, out);
         }
         for row in &self.rows {
             piece.line(&row.name, Tone::Plain, |offset| row.cell(offset), &row.note, out);
@@ -308,11 +314,16 @@ impl<'a> LogTable<'a> {
         }
     }
 
-    /// Returns `✗` if the record acknowledged at this offset was lost, and `✓` otherwise.
-    fn acked(&self, offset: Offset) -> (String, Tone) {
-        match self.records.lost.contains(&offset) {
-            true => ("✗".to_owned(), Tone::Bad),
-            false => ("✓".to_owned(), Tone::Good),
+    /// True if the offsets alone would not tell a record from its duplicate or its replacement.
+    fn has_numbers(&self) -> bool {
+        !self.records.late.is_empty() || !self.records.lost.is_empty()
+    }
+
+    /// Returns the number of the record that was acknowledged at this offset, if that is lost.
+    fn lost(&self, offset: Offset) -> (String, Tone) {
+        match self.records.acked.get(&offset).filter(|_| self.records.lost.contains(&offset)) {
+            Some((_, record)) => (record.number.to_string(), Tone::Bad),
+            None => ("·".to_owned(), Tone::Dim),
         }
     }
 

@@ -7,7 +7,7 @@ use retrial_model::Timelines;
 use retrial_plan::Span;
 
 use super::layout::{Tone, pad, width_of, wrap};
-use super::picture::{Cell, Row, Table, picture};
+use super::picture::{Cell, Picture, Row, Table, picture};
 use super::{Layout, Report, sentence::sentence, text, timeline};
 
 /// A moment of a trial.
@@ -80,7 +80,7 @@ pub fn moment(report: &Report, moment: Moment, layout: &Layout) -> Result<String
     for (index, table) in picture.tables.iter().enumerate() {
         let rows = picture.after(last.id, index);
         if rows.iter().any(|row| !row.note.is_empty() || !row.cells.is_empty()) {
-            draw(table, &rows, layout, &mut out);
+            draw(&picture, table, &rows, layout, &mut out);
         }
     }
     Ok(layout.finish(out))
@@ -97,7 +97,7 @@ fn machines(timelines: &Timelines, layout: &Layout, out: &mut String) {
 }
 
 /// Writes one table, with the same symbols as the tables at the end of a report.
-fn draw(table: &Table, rows: &[Row], layout: &Layout, out: &mut String) {
+fn draw(picture: &Picture, table: &Table, rows: &[Row], layout: &Layout, out: &mut String) {
     let head = format!("{}  {}", Tone::Strong.paint(&table.name), rows[0].note);
     out.push_str(&format!("\n    {}\n", head.trim_end()));
     let names = table.rows.iter().map(|row| match row.what {
@@ -107,8 +107,24 @@ fn draw(table: &Table, rows: &[Row], layout: &Layout, out: &mut String) {
     let names: Vec<String> = names.collect();
     let label = names.iter().map(|name| width_of(name)).max().unwrap_or(0).max(6) + 2;
     let numbers = table.columns.iter().flatten().map(|number| number.to_string().len());
-    let texts = table.rows.iter().flat_map(|row| &row.texts).map(|text| width_of(text));
-    let cell = numbers.chain(texts).max().unwrap_or(1) + 1;
+    let texts = rows[1..].iter().zip(&table.rows).map(|(row, head)| {
+        let text =
+            |at: usize| match (row.cells.get(at), row.records.get(at).and_then(Option::as_ref)) {
+                (Some(Some(Cell::Key)), _) => head.texts[at].clone(),
+                (Some(Some(Cell::Replicated | Cell::Acked)), Some(record)) => picture.label(record),
+                (Some(Some(cell)), Some(record))
+                    if ["log", "acknowledged"].contains(&head.what) && *cell != Cell::Deleted =>
+                {
+                    cell.symbol() + &picture.label(record)
+                }
+                (Some(Some(cell)), _) => cell.symbol(),
+                _ => " ".to_owned(),
+            };
+        Vec::from_iter((0..table.columns.len()).map(text))
+    });
+    let texts = Vec::from_iter(texts);
+    let cell =
+        numbers.chain(texts.iter().flatten().map(|text| width_of(text))).max().unwrap_or(1) + 1;
     let space = (layout.width.saturating_sub(6 + label) / cell).max(4);
     let columns: Vec<usize> = (0..table.columns.len()).collect();
     for piece in columns.chunks(space) {
@@ -118,15 +134,10 @@ fn draw(table: &Table, rows: &[Row], layout: &Layout, out: &mut String) {
             text.push_str(&format!("{number:>cell$}"));
         }
         out.push_str(&format!("{}\n", Tone::Dim.paint(&text)));
-        for ((name, row), head) in names.iter().zip(&rows[1..]).zip(&table.rows) {
+        for ((name, row), texts) in names.iter().zip(&rows[1..]).zip(&texts) {
             let mut text = format!("      {}", pad(name, label));
             for &at in piece {
-                let symbol = match row.cells.get(at) {
-                    Some(Some(Cell::Name | Cell::Late)) => head.texts[at].clone(),
-                    Some(Some(cell)) => cell.symbol(),
-                    _ => " ".to_owned(),
-                };
-                text.push_str(&format!("{symbol:>cell$}"));
+                text.push_str(&format!("{:>cell$}", texts[at]));
             }
             let used = width_of(&text) + 2 + width_of(&row.note);
             let is_last = piece.last() == columns.last();
@@ -146,7 +157,7 @@ fn legend(rows: &[Row], layout: &Layout, out: &mut String) {
     let mut entries: Vec<String> = Vec::new();
     for cell in rows.iter().flat_map(|row| &row.cells).flatten() {
         let text = format!("{} {}", cell.symbol(), cell.meaning());
-        let is_number = matches!(cell, Cell::Times(_) | Cell::Late);
+        let is_number = matches!(cell, Cell::Times(_));
         if !cell.meaning().is_empty() && !is_number && !entries.contains(&text) {
             entries.push(text);
         }

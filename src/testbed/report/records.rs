@@ -2,8 +2,8 @@
 
 use retrial_guarantees::lost_records;
 use retrial_history::{
-    ClientEvent, EventId, GroupSetup, LoggedRecord, NodeName, PositionReason, TransactionOutcome,
-    TransactionResult,
+    ClientEvent, EventId, GroupSetup, LoggedRecord, NodeName, PositionReason, RecordId,
+    TransactionOutcome, TransactionResult,
 };
 use retrial_model::{END, FinalLog, Model, SeenRecord};
 use retrial_plan::{EffectKind, Guarantee};
@@ -26,8 +26,8 @@ pub(super) struct Records<'a> {
     /// For each transactional offset: the outcome of its transaction, and the offset of the marker (its own, for a
     /// marker).
     pub transactions: SortedMap<Offset, (Transaction, Offset)>,
-    /// The first acknowledgement at each offset.
-    pub acked: SortedMap<Offset, EventId>,
+    /// The first acknowledgement at each offset, with its record.
+    pub acked: SortedMap<Offset, (EventId, &'a RecordId)>,
     /// Acknowledged records that are missing at the end.
     pub lost: SortedSet<Offset>,
     /// Records that are duplicates, or follow a later record of the same producer.
@@ -119,7 +119,7 @@ impl<'a> Records<'a> {
         for ack in
             model.acked.iter().filter(|it| it.partition == partition && it.offset >= Offset(0))
         {
-            acked.entry(ack.offset).or_insert(ack.event);
+            acked.entry(ack.offset).or_insert((ack.event, ack.record));
         }
         Records {
             partition: partition.clone(),
@@ -157,6 +157,14 @@ impl<'a> Records<'a> {
 
     pub(crate) fn is_marker(&self, offset: Offset) -> bool {
         matches!(self.transaction(offset), Some(Transaction::Marker(_)))
+    }
+
+    /// True if the log at the end has the record at this offset at an earlier one too.
+    pub(crate) fn is_duplicate(&self, offset: Offset) -> bool {
+        let name =
+            |record: &'a LoggedRecord| record.id.as_ref().map(|id| (&id.producer, id.number));
+        let mut earlier = self.logged().iter().take_while(|record| record.offset < offset);
+        self.at(offset).is_some_and(|own| earlier.any(|record| name(record) == name(own)))
     }
 
     /// True if compaction has left a gap here in the log at the end.

@@ -184,7 +184,7 @@ sentences! {
         Classified { record, class } "{record} is a record of {class}";
         CallDeduplicated { caller } "recognises the idempotency key of {caller}";
         Hung { how } "{how}";
-        Differed { of, how } "wrote another output for {}@{} than it owes: {how}", of.partition, of.offset;
+        Differed { of, how } "wrote a different output for {}@{} than expected: {how}", of.partition, of.offset;
         Diverted { of, to } "diverts {}@{} to {to}", of.partition, of.offset;
         Deviated { output, what } "{output} differs from the serial run: {what}";
         Asked { 0: question } "{question}";

@@ -50,9 +50,34 @@ pub fn summarise(report: &Report) -> Vec<String> {
     if !trial.unfired.is_empty() {
         sentences.push("A step never fired, so it was not tested.".to_owned());
     } else if unmet(trial).next().is_some() && trial.end == TrialEnd::Finished {
-        sentences.push("The scenario expects something else.".to_owned());
+        sentences.push("That is not the expected result.".to_owned());
     }
     sentences
+}
+
+/// Returns the three delivery semantics by name, each with the worst of its verdicts: `violated`, `unknown` or `holds`. One that had
+/// nothing to check is unknown.
+pub(crate) fn semantics(report: &Report) -> [(&'static str, &'static str); 3] {
+    use Guarantee::*;
+    let worst = |guarantees: &[Guarantee]| {
+        // A repetition that leaves one effect is what exactly-once means.
+        let first = report.entries.iter().find(|entry| {
+            guarantees.contains(&entry.guarantee)
+                && !(entry.guarantee == ProcessedAtMostOnce
+                    && has_single_effects(report, &entry.of))
+        });
+        // The entries begin with the violated ones, and end with those that hold.
+        match first {
+            Some(entry) if entry.holds() => "holds",
+            Some(entry) if !entry.is_unknown() => "violated",
+            _ => "unknown",
+        }
+    };
+    [
+        ("at least once", worst(&[AckedRecordsSurvive, ProcessedAtLeastOnce, EffectAtLeastOnce])),
+        ("at most once", worst(&[NoDuplicateAppend, ProcessedAtMostOnce, EffectAtMostOnce])),
+        ("in order", worst(&[PartitionOrder, KeyOrder, EffectsInKeyOrder])),
+    ]
 }
 
 /// Describes what happened to the affected records, or else the first violated guarantee.
@@ -105,6 +130,10 @@ fn in_words(ReportedVerdict { guarantee, of, .. }: &ReportedVerdict) -> String {
         }
         Guarantee::EffectAtLeastOnce => format!("Work of {of} was lost."),
         Guarantee::EffectAtMostOnce => format!("Work of {of} took effect twice."),
+        Guarantee::EffectExactlyOnce => format!("Work of {of} did not take effect exactly once."),
+        Guarantee::OnlyMovedPartitionsStop => {
+            format!("A rebalance of {of} stopped partitions that did not move.")
+        }
         Guarantee::TopicOrder => format!("Records reached {of} out of order."),
         Guarantee::WritesAccepted => format!("Not every write of {of} succeeded."),
         Guarantee::ReadCommitted => format!("Uncommitted records reached {of}."),

@@ -38,7 +38,7 @@ const ENUMERATIONS: [(&str, &str, &str); 15] = [
 ];
 
 /// Returns every meaning of a name as text. Matching is lenient: `High Watermark` finds `high-watermark`,
-/// `consumer.poll()` finds `poll`, and `acks=1` finds `acks`.
+/// `consumer.poll()` finds `poll`, `acks=1` finds `acks`, and `group_id` finds `group.id`.
 ///
 /// # Errors
 /// If the name is unknown, returns similar names, closest first.
@@ -69,10 +69,7 @@ pub fn explain(name: &str) -> Result<String, Vec<String>> {
 }
 
 /// Returns the entries that match a name, after normalising its spelling.
-pub(crate) fn meanings<'a>(
-    all: &'a [Explanation],
-    name: &str,
-) -> impl Iterator<Item = &'a Explanation> {
+pub fn meanings<'a>(all: &'a [Explanation], name: &str) -> impl Iterator<Item = &'a Explanation> {
     let name = name.split('=').next().unwrap_or_default().trim();
     let name = name.trim_matches(['`', '"', '[', ']']).replace(' ', "-");
     let mut words: Vec<String> = name.split('.').map(str::to_owned).collect();
@@ -88,6 +85,9 @@ pub(crate) fn meanings<'a>(
     } else if matches!(words.as_slice(), [.., table, _] if table == "env") {
         // An environment variable can have any name.
         words.pop();
+    } else if name.contains('_') && !all.iter().any(|one| one.matches(&words)) {
+        // kafka-python writes the names of settings with underscores.
+        words = name.split(['.', '_']).map(str::to_owned).collect();
     }
     all.iter().filter(move |one| one.matches(&words))
 }
@@ -205,10 +205,19 @@ fn action_keys(action: &str) -> Option<String> {
 }
 
 fn words(words: &'static [Word], kind: &str) -> impl Iterator<Item = Explanation> {
-    words.iter().map(move |word| Explanation {
-        details: word.python.iter().map(|name| ("kafka-python", (*name).to_owned())).collect(),
-        paths: vec![Path::below(&[], word.name)],
-        ..Explanation::new(word.name, kind, word.meaning)
+    words.iter().map(move |word| {
+        let mut entry = Explanation::new(word.name, kind, word.meaning);
+        let mut names = vec![word.name];
+        if !word.synonyms.is_empty() {
+            entry.details.push(("also", word.synonyms.join(", ")));
+            names.extend(word.synonyms);
+        }
+        for python in word.python {
+            entry.details.push(("kafka-python", (*python).to_owned()));
+            names.extend(python.split(", or "));
+        }
+        entry.paths = names.into_iter().map(|name| Path::below(&[], name)).collect();
+        entry
     })
 }
 
@@ -284,11 +293,9 @@ fn own_names(side: Side) -> impl Iterator<Item = Explanation> {
         let own = library.aliases(side).iter().filter(|own| own.name != own.kafka_name);
         let kind = format!("a {side} setting of {}", library.name());
         own.map(move |own| {
-            Explanation::new(
-                own.name,
-                &kind,
-                &format!("This library's name for Kafka's `{}`.", own.kafka_name),
-            )
+            let meaning = format!("This library's name for Kafka's `{}`.", own.kafka_name);
+            let paths = vec![Path::below(&[], own.name)];
+            Explanation { paths, ..Explanation::new(own.name, &kind, &meaning) }
         })
     })
 }
@@ -369,7 +376,10 @@ mod tests {
     #[test]
     fn every_key_has_a_valid_example() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/glossary/examples.scenario.toml");
-        let loaded = Scenario::load("examples", file, EXAMPLES, &[]);
+        // The checksum of an exercise would change with each new example.
+        let (head, rest) = EXAMPLES.split_once("[exercise]").unwrap();
+        let text = format!("{head}{}", rest.split_once("\n\n").unwrap().1);
+        let loaded = Scenario::load("examples", file, &text, &[]);
         loaded.unwrap_or_else(|problems| panic!("{problems}"));
         let is_key = |one: &Explanation| {
             one.kind.starts_with("a key of") && !one.kind.contains("historical-bugs")

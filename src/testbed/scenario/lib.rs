@@ -22,11 +22,11 @@
 //! | `print` | writes a plan as TOML |
 //! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
 //! | `explain`, `glossary` | the entries of `retrial explain` and of the generated reference |
-//! | `changes` | lists settings for `retrial play` |
+//! | `exercise` | the rules of an exercise, and the checksum of what they do not let a student change |
 
-mod changes;
 mod compose;
 mod env_file;
+mod exercise;
 mod explain;
 mod files;
 mod glossary;
@@ -47,13 +47,13 @@ mod variants;
 #[cfg(test)]
 mod tests;
 
-pub use changes::{Setting, settings_of};
 pub use compose::ComposeFile;
-pub use explain::{explain, explanations, vocabulary};
+pub use exercise::Exercise;
+pub use explain::{explain, explanations, meanings, vocabulary};
 pub use glossary::{Explanation, nearest};
 pub use languages::{LANGUAGES, Languages};
 pub use load::{Scenario, below_current_directory};
-pub use metadata::{Acceptance, Game, Prediction};
+pub use metadata::{Acceptance, Prediction};
 pub use print::{contracts, to_toml, toml_key, try_to_toml, with_contracts};
 #[cfg(test)]
 pub(crate) use problem::Finding;

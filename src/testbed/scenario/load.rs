@@ -4,7 +4,8 @@ use std::{ops::RangeInclusive, path::Path, sync::Arc};
 
 use retrial_plan::Plan;
 
-use super::metadata::{Acceptance, Game, Prediction, VERSION};
+use super::exercise::Exercise;
+use super::metadata::{Acceptance, Prediction, VERSION};
 use super::problem::{Findings, Place, Problems, Source};
 use super::stages::{Origin, plan};
 use super::tree::{self, Entry, Table, Value};
@@ -25,7 +26,7 @@ pub struct Scenario {
     /// The common misconceptions that the scenario disproves.
     pub refutes: Vec<String>,
     pub predict: Option<Prediction>,
-    pub game: Option<Game>,
+    pub exercise: Option<Exercise>,
     pub accepted: Vec<Acceptance>,
     /// The seeds of a sweep. A single run uses the plan's own seed.
     pub seeds: RangeInclusive<u64>,
@@ -114,7 +115,11 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
     for plan in plans.chain([&mut plan]).filter(|plan| plan.has_programs()) {
         plan.folder.clone_from(&directory);
     }
-    let seed = plan.run.seed;
+    let seeds = about.seeds.map_or(plan.run.seed..=plan.run.seed, |seeds| seeds.0);
+    about.exercise.as_ref().inspect(|exercise| exercise.validate(&root, &seeds, &mut found));
+    if !found.problems.is_empty() {
+        return Err(found);
+    }
     Ok(Scenario {
         file: sources[0].shown.clone(),
         title: plan.title.clone(),
@@ -123,9 +128,9 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
         teaches: about.teaches,
         refutes: about.refutes,
         predict: about.predict,
-        game: about.game,
+        exercise: about.exercise,
         accepted: about.accept,
-        seeds: about.seeds.map_or(seed..=seed, |seeds| seeds.0),
+        seeds,
         plan: Arc::new(plan),
         variants,
     })

@@ -7,21 +7,10 @@ use retrial_plan::{Expectation, Step};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 
+use super::exercise::Exercise;
+
 /// The version of the file format that this build reads.
 pub(crate) const VERSION: i64 = 1;
-
-/// The top-level keys that are not part of the plan.
-pub(crate) const ABOUT: [&str; 9] = [
-    "scenario",
-    "directory",
-    "accept",
-    "summary",
-    "takeaway",
-    "teaches",
-    "refutes",
-    "predict",
-    "game",
-];
 
 /// Metadata for listings, lessons, sweeps and checks.
 #[derive(Deserialize, JsonSchema)]
@@ -50,8 +39,8 @@ pub(crate) struct About {
     pub refutes: Vec<String>,
     /// A multiple-choice question that the HTML page asks before it shows the run.
     pub predict: Option<Prediction>,
-    /// Makes the scenario a game for `retrial play`.
-    pub game: Option<Game>,
+    /// Makes the scenario an exercise, which `retrial play` and `retrial run` judge on all of its seeds.
+    pub exercise: Option<Exercise>,
     /// Written as `run.seeds` in a file.
     #[schemars(skip)]
     pub seeds: Option<Seeds>,
@@ -81,14 +70,6 @@ pub struct Prediction {
     pub options: Vec<String>,
     /// The number of the correct answer, counting from 1.
     pub answer: usize,
-}
-
-/// The rules of a game, in which the player changes settings until every expectation is met on all seeds.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Game {
-    /// The maximum number of settings that the player may change.
-    pub changes: usize,
 }
 
 /// A modified copy of the scenario.

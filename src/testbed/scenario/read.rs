@@ -13,7 +13,7 @@ use serde::{Deserializer, forward_to_deserialize_any};
 
 use super::problem::{Findings, Place};
 use super::tree::{Entry, Node, Table, Value};
-use super::{glossary::did_you_mean, metadata::ABOUT};
+use super::{glossary::did_you_mean, tree::ABOUT};
 
 /// Deserialises a table. If a required key is missing, reports that and returns `None`.
 ///

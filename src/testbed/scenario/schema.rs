@@ -53,7 +53,7 @@ pub fn schema() -> Value {
     }
     definitions["RunPlan"]["properties"]["seeds"] = json!({
         "type": "string",
-        "description": "The seeds that `retrial run` tries for a directory, several files or a game: \"1..=50\".",
+        "description": "The seeds that `retrial run` tries for a directory, several files or an exercise: \"1..=50\".",
     });
     for (table, key, default) in DEFAULTS {
         let default: Value = serde_json::from_str(default).expect("written above as JSON");

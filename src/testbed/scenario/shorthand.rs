@@ -7,9 +7,8 @@
 use retrial_config::{BrokerConfig, Side};
 use retrial_plan::{ClientLibrary, Controllers, ServiceKind};
 
-use super::metadata::ABOUT;
 use super::problem::{Findings, Place};
-use super::tree::{Entry, Node, Table, Value};
+use super::tree::{ABOUT, Entry, Node, Table, Value};
 
 /// An upper limit. Reports of larger trials are hard to read.
 const MAX_MEMBERS: usize = 64;

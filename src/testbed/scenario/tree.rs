@@ -278,6 +278,19 @@ impl Builder<'_> {
     }
 }
 
+/// The top-level keys that are not part of the plan.
+pub(crate) const ABOUT: [&str; 9] = [
+    "scenario",
+    "directory",
+    "accept",
+    "summary",
+    "takeaway",
+    "teaches",
+    "refutes",
+    "predict",
+    "exercise",
+];
+
 /// The top-level tables whose keys are names chosen by the author.
 pub(crate) const NAMED: [&str; 8] =
     ["topics", "producers", "groups", "readers", "callers", "inputs", "services", "servers"];

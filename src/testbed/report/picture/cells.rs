@@ -10,8 +10,8 @@ pub enum Cell {
     /// The log had the record and has deleted it.
     Deleted,
     /// In the log, below the high watermark.
-    Committed,
-    /// In the log, but not committed yet.
+    Replicated,
+    /// In the log, at or above the high watermark.
     Written,
     /// In the log, but other replicas have a different record here.
     Differing,
@@ -21,9 +21,11 @@ pub enum Cell {
     Aborted,
     /// A transaction marker, which is never delivered to applications.
     Marker(TransactionResult),
-    /// The record's number or key; the text is in the row's head.
-    Name,
-    /// The same for a record that is duplicated or out of order.
+    /// The record's key; the text is in the row's head.
+    Key,
+    /// In the log, after another copy of itself.
+    Duplicate,
+    /// In the log, after a record that its producer sent later.
     Late,
     /// Acknowledged to its producer.
     Acked,
@@ -51,14 +53,15 @@ impl Cell {
         match self {
             Cell::Empty => ' ',
             Cell::Deleted => '.',
-            Cell::Committed => 'c',
+            Cell::Replicated => 'c',
             Cell::Written => 'w',
             Cell::Differing => 'D',
             Cell::Open => 'o',
             Cell::Aborted => 'a',
             Cell::Marker(TransactionResult::Commit) => 'C',
             Cell::Marker(TransactionResult::Abort) => 'A',
-            Cell::Name => 'r',
+            Cell::Key => 'r',
+            Cell::Duplicate => 'p',
             Cell::Late => 'l',
             Cell::Acked => 'k',
             Cell::Lost => 'x',
@@ -76,14 +79,16 @@ impl Cell {
     pub(crate) fn symbol(self) -> String {
         let symbol = match self {
             Cell::Empty | Cell::Deleted | Cell::Other => "·",
-            Cell::Committed => "■",
+            Cell::Replicated => "■",
             Cell::Written | Cell::Open => "+",
             Cell::Differing => "≠",
             Cell::Aborted => "□",
             Cell::Marker(TransactionResult::Commit) => "C",
             Cell::Marker(TransactionResult::Abort) => "A",
             // The table has the text.
-            Cell::Name | Cell::Late => "",
+            Cell::Key => "",
+            Cell::Duplicate => "=",
+            Cell::Late => "<",
             Cell::Acked => "✓",
             Cell::Lost | Cell::Missed | Cell::Failed => "✗",
             Cell::Sent | Cell::Delivered => "0",
@@ -96,16 +101,17 @@ impl Cell {
     /// Returns the legend text; empty if the symbol is self-explanatory.
     pub fn meaning(self) -> &'static str {
         match self {
-            Cell::Empty | Cell::Committed | Cell::Acked | Cell::Other | Cell::Name => "",
+            Cell::Empty | Cell::Replicated | Cell::Acked | Cell::Other | Cell::Key => "",
             Cell::Times(0 | 1) => "",
             Cell::Deleted => "deleted",
-            Cell::Written => "not committed yet",
+            Cell::Written => "above the high watermark",
             Cell::Differing => "differs between replicas",
             Cell::Open => "in an open transaction",
             Cell::Aborted => "aborted",
-            Cell::Marker(TransactionResult::Commit) => "commits a transaction",
-            Cell::Marker(TransactionResult::Abort) => "aborts a transaction",
-            Cell::Late => "duplicated or out of order",
+            Cell::Marker(TransactionResult::Commit) => "the commit marker of a transaction",
+            Cell::Marker(TransactionResult::Abort) => "the abort marker of a transaction",
+            Cell::Duplicate => "a duplicate",
+            Cell::Late => "out of order",
             Cell::Lost => "acknowledged, and lost",
             Cell::Sent => "sent, no response yet",
             Cell::Failed => "never acknowledged",
@@ -118,7 +124,10 @@ impl Cell {
 
     /// True if something went wrong with the record.
     pub(super) fn is_damage(self) -> bool {
-        use Cell::{Differing, Failed, Late, Lost, Missed, Times, Unwanted};
-        matches!(self, Lost | Missed | Failed | Unwanted | Late | Differing | Times(2..))
+        use Cell::{Differing, Duplicate, Failed, Late, Lost, Missed, Times, Unwanted};
+        matches!(
+            self,
+            Lost | Missed | Failed | Unwanted | Late | Duplicate | Differing | Times(2..)
+        )
     }
 }

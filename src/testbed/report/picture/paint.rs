@@ -36,6 +36,11 @@ pub fn picture(report: &Report, max_tables: usize) -> Picture {
         picture.add(&producer.table, changing, |event| producer.rows(&model, event));
     }
     picture.changes.sort_by_key(|change| change.event);
+    for record in picture.changes.iter().flat_map(|change| &change.now.records).flatten() {
+        if !picture.producers.contains(&record.producer) {
+            picture.producers.push(record.producer.clone());
+        }
+    }
     picture.opens = opening_scene(trial, &mut scenes, &picture);
     picture.scenes = scenes;
     picture

@@ -1,6 +1,6 @@
 //! The table of a partition after any event: a row for each replica, and for each group that reads it.
 
-use retrial_history::{EventId, NodeName};
+use retrial_history::{EventId, NodeName, RecordId};
 use retrial_model::{END, Model, PartitionTimeline, ReplicaLog, Timeline};
 use retrial_plan::Guarantee;
 use retrial_types::{Offset, SortedMap};
@@ -8,14 +8,14 @@ use retrial_types::{Offset, SortedMap};
 use super::super::records::{Reader, Records, Times, Transaction, named, passed};
 use super::super::{Report, text};
 use super::tables::{Row, RowHead, Scene, Table};
-use super::{cells::Cell, columns::columns};
+use super::{cells::Cell, columns::columns, stories};
 
 pub(super) struct PartitionTable<'a> {
     pub table: Table,
     model: &'a Model<'a>,
     records: &'a Records<'a>,
-    /// The numbers or keys of the records, if their order is relevant.
-    names: Option<SortedMap<Offset, String>>,
+    /// The keys of the records, if they are relevant.
+    keys: Option<SortedMap<Offset, String>>,
     /// Offsets at which replicas differ, with the event that made them differ.
     differing: SortedMap<Offset, EventId>,
     /// For each lost record, the event since which the leader's log has lacked it.
@@ -69,18 +69,17 @@ impl<'a> PartitionTable<'a> {
         let columns = columns(records.end, &points, |it| appearance(records, &work, Offset(it)));
         let mut rows: Vec<RowHead> =
             records.nodes.iter().map(|node| RowHead::new(node, "log")).collect();
-        let names = names(report, records).map(|(what, names)| {
-            let texts = columns.iter().map(|it| it.and_then(|it| names.get(&Offset(it))));
+        let keys = keys(report, model, records).inspect(|keys| {
+            let texts = columns.iter().map(|column| keys.get(&Offset((*column)?)));
             let texts = texts.map(|text| text.cloned().unwrap_or_default()).collect();
-            rows.push(RowHead { texts, ..RowHead::new("", what) });
-            names
+            rows.push(RowHead { texts, ..RowHead::new("", "key") });
         });
         if !records.lost.is_empty() {
             rows.push(RowHead::new("", "acknowledged"));
         }
         rows.extend(work.iter().map(|row| RowHead::new(row.reader.group, row.what)));
         let lost_since = records.lost.iter().filter_map(|offset| {
-            let acked = *records.acked.get(offset)?;
+            let (acked, _) = *records.acked.get(offset)?;
             let state = model.partitions.at(partition, acked);
             Some((*offset, loss(state, *offset, acked).unwrap_or(last)))
         });
@@ -90,7 +89,7 @@ impl<'a> PartitionTable<'a> {
             lost_since: lost_since.collect(),
             model,
             records,
-            names,
+            keys,
             work,
         }
     }
@@ -113,32 +112,54 @@ impl<'a> PartitionTable<'a> {
             true => self.replica(event, state, node, replicas.len() == 1),
             false => Row::default(),
         }));
-        if let Some(names) = &self.names {
+        if let Some(keys) = &self.keys {
             let end = leader_end(state, event).unwrap_or_default();
-            rows.push(self.row(|offset| match offset {
-                offset if offset >= end || !names.contains_key(&offset) => Cell::Empty,
-                offset if self.records.late.contains(&offset) => Cell::Late,
-                _ => Cell::Name,
+            rows.push(self.row(|offset| match offset < end && keys.contains_key(&offset) {
+                true => (Cell::Key, None),
+                false => (Cell::Empty, None),
             }));
         }
         if !self.records.lost.is_empty() {
             rows.push(self.row(|offset| self.acknowledged(event, offset)));
         }
         let end = ends(state, event).max().unwrap_or_default();
-        rows.extend(self.work.iter().map(|work| self.group(event, end, work)));
+        rows.extend(
+            self.work.iter().map(|work| self.group(event, state.leader_at(event), end, work)),
+        );
         rows
     }
 
-    fn row(&self, cell: impl Fn(Offset) -> Cell) -> Row {
-        Row { is_up: true, cells: self.table.cells(|it| cell(Offset(it))), ..Row::default() }
+    fn row<'r>(&self, cell: impl Fn(Offset) -> (Cell, Option<&'r RecordId>)) -> Row {
+        self.table.row(|offset| cell(Offset(offset)))
     }
 
-    fn acknowledged(&self, event: EventId, offset: Offset) -> Cell {
-        if self.lost_since.get(&offset).is_some_and(|since| *since <= event) {
-            return Cell::Lost;
-        }
-        let acked = self.records.acked.get(&offset);
-        if acked.is_some_and(|acked| *acked <= event) { Cell::Acked } else { Cell::Empty }
+    fn acknowledged(&self, event: EventId, offset: Offset) -> (Cell, Option<&'a RecordId>) {
+        let (acked, record) = self.records.acked.get(&offset).copied().unzip();
+        let cell = if self.lost_since.get(&offset).is_some_and(|since| *since <= event) {
+            Cell::Lost
+        } else if acked.is_some_and(|acked| acked <= event) {
+            Cell::Acked
+        } else {
+            Cell::Empty
+        };
+        (cell, record)
+    }
+
+    /// Returns the record that a replica has at an offset after an event, or else the last one that any replica had there.
+    fn record(
+        &self,
+        node: Option<&NodeName>,
+        offset: Offset,
+        event: EventId,
+    ) -> Option<&'a RecordId> {
+        stories::held(self.model, node, (&self.records.partition, offset), event)
+            .map(|copy| copy.id)
+    }
+
+    /// False if the final log has another record at the offset.
+    fn is_final(&self, offset: Offset, record: Option<&RecordId>) -> bool {
+        let last = self.records.at(offset).and_then(|logged| logged.id.as_ref());
+        last.zip(record).is_none_or(|(last, record)| last == record)
     }
 
     fn replica(
@@ -152,9 +173,10 @@ impl<'a> PartitionTable<'a> {
         let start = offset_at(log, |log| &log.start, event);
         let end = offset_at(log, |log| &log.end, event);
         let cleaned = offset_at(log, |log| &log.cleaned, event);
-        // A leader without followers commits at once, and reports no high watermark.
-        let committed = if is_alone { end } else { offset_at(log, |it| &it.high_watermark, event) };
-        let row = self.row(|offset| match self.records.transactions.get(&offset) {
+        // A leader without followers reports no high watermark.
+        let high_watermark =
+            if is_alone { end } else { offset_at(log, |it| &it.high_watermark, event) };
+        let cell = |offset, record| match self.records.transactions.get(&offset) {
             _ if offset >= end => Cell::Empty,
             _ if offset < start || offset < cleaned && self.records.is_compacted(offset) => {
                 Cell::Deleted
@@ -165,8 +187,15 @@ impl<'a> PartitionTable<'a> {
             Some((Transaction::Marker(result), _)) => Cell::Marker(*result),
             Some((_, marker)) if *marker >= end => Cell::Open,
             Some((Transaction::Aborted, _)) => Cell::Aborted,
-            _ if offset < committed => Cell::Committed,
+            _ if self.records.late.contains(&offset) && self.is_final(offset, record) => {
+                if self.records.is_duplicate(offset) { Cell::Duplicate } else { Cell::Late }
+            }
+            _ if offset < high_watermark => Cell::Replicated,
             _ => Cell::Written,
+        };
+        let row = self.row(|offset| {
+            let record = (offset < end).then(|| self.record(Some(node), offset, event)).flatten();
+            (cell(offset, record), record)
         });
         let machine = self.model.machines.get(node).and_then(|states| states.at(event));
         let machine = machine.map_or("down", |state| text::state(*state));
@@ -187,23 +216,45 @@ impl<'a> PartitionTable<'a> {
     }
 
     /// Returns the row of a group. `end` is the highest log end offset among the replicas.
-    fn group(&self, event: EventId, end: Offset, work: &Work<'_>) -> Row {
+    fn group(
+        &self,
+        event: EventId,
+        leader: Option<&NodeName>,
+        end: Offset,
+        work: &Work<'_>,
+    ) -> Row {
         let Work { reader, times, missed, .. } = work;
         let is_first = work.what == "processed";
         let row = self.row(|offset| {
-            let times = times.get(&offset).into_iter().flatten().filter(|it| **it <= event).count();
-            let delivered = reader.delivered.get(&offset).and_then(|polls| polls.first());
-            match times {
+            let record = self.record(leader, offset, event);
+            let is_final = self.is_final(offset, record);
+            // `work` is about the record that the offset has in the end.
+            let entry =
+                self.model.consumption.entry(reader.group, &self.records.partition, offset, record);
+            let (times, delivered) = match entry {
+                _ if is_final => (times.get(&offset), reader.delivered.get(&offset)),
+                Some(entry) => (
+                    Some(if is_first { &entry.processed } else { &entry.effects }),
+                    Some(&entry.delivered),
+                ),
+                None => (None, None),
+            };
+            let [times, delivered] = [times, delivered]
+                .map(|events| events.into_iter().flatten().filter(|at| **at <= event).count());
+            let cell = match times {
                 1.. if self.records.is_aborted(offset) && !reader.setup.read_committed => {
                     Cell::Unwanted
                 }
                 1.. => Cell::Times(u8::try_from(times).unwrap_or(u8::MAX)),
-                _ if missed.get(&offset).is_some_and(|since| *since <= event) => Cell::Missed,
+                _ if is_final && missed.get(&offset).is_some_and(|since| *since <= event) => {
+                    Cell::Missed
+                }
                 _ if offset >= end => Cell::Empty,
                 _ if !self.records.is_for(reader, offset) => Cell::Other,
-                _ if is_first && delivered.is_some_and(|poll| *poll <= event) => Cell::Delivered,
+                _ if is_first && delivered > 0 => Cell::Delivered,
                 _ => Cell::Empty,
-            }
+            };
+            (cell, record)
         });
         let partition = &self.records.partition;
         let group = self.model.groups.get(reader.group);
@@ -213,7 +264,7 @@ impl<'a> PartitionTable<'a> {
         // The name of a sole member adds nothing to the name of its group.
         let owner = owners.find(|(it, _)| it == partition && reader.setup.members.len() > 1);
         let notes = owner.map(|(_, owner)| owner.to_string()).into_iter();
-        let notes = notes.chain(committed.map(|offset| format!("committed {offset}")));
+        let notes = notes.chain(committed.map(|offset| format!("committed offset {offset}")));
         let notes: Vec<String> = notes.filter(|_| is_first && !reader.setup.reader).collect();
         Row { note: notes.join(", "), committed, ..row }
     }
@@ -286,23 +337,19 @@ fn differing(report: &Report, records: &Records<'_>) -> SortedMap<Offset, EventI
     found
 }
 
-/// Returns a row label (`key` or `record`) and the key or number of each record, if the order of records is relevant.
-fn names(
+/// Returns the key of each record, if the topic is compacted or the order of a key is violated.
+fn keys(
     report: &Report,
+    model: &Model<'_>,
     records: &Records<'_>,
-) -> Option<(&'static str, SortedMap<Offset, String>)> {
-    use Guarantee::{KeyOrder, NoDuplicateAppend, PartitionOrder, TopicOrder};
-    let violated: Vec<Guarantee> = report.violations().map(|(entry, _)| entry.guarantee).collect();
-    let is_of_order =
-        [PartitionOrder, TopicOrder, NoDuplicateAppend].iter().any(|it| violated.contains(it));
+) -> Option<SortedMap<Offset, String>> {
     // A reordering within a partition shows in the numbers, although it also violates the order of each key.
-    let is_of_keys = violated.contains(&KeyOrder) && records.late.is_empty();
-    if records.log.is_none() || records.late.is_empty() && !is_of_keys && !is_of_order {
-        return None;
-    }
-    let texts = records.logged().iter().filter_map(|record| match &record.key {
-        Some(key) if is_of_keys => Some((record.offset, key.to_string())),
-        _ => Some((record.offset, record.id.as_ref()?.number.to_string())),
+    let is_of_keys = records.late.is_empty()
+        && report.violations().any(|(entry, _)| entry.guarantee == Guarantee::KeyOrder);
+    let stored = model.stored.logs(&records.partition).last()?.records.iter();
+    let keys = stored.filter_map(|record| {
+        let mark = if record.is_tombstone { "=∅" } else { "" };
+        Some((record.offset, format!("{}{mark}", record.key?)))
     });
-    Some((if is_of_keys { "key" } else { "record" }, texts.collect()))
+    (is_of_keys || model.is_compacted(&records.partition)).then(|| keys.collect())
 }

@@ -1,6 +1,6 @@
 //! The table of a producer whose records were not all acknowledged: a column for each record.
 
-use retrial_history::{EventId, NodeName, ProgramEvent};
+use retrial_history::{EventId, NodeName, ProgramEvent, RecordId};
 use retrial_model::Model;
 use retrial_types::SortedMap;
 
@@ -9,7 +9,7 @@ use super::tables::{Row, RowHead, Table};
 use super::{cells::Cell, columns::columns};
 
 /// The states of each record, by its number, with the events that began them.
-type States = SortedMap<i64, Vec<(EventId, Cell)>>;
+type States = SortedMap<i64, Vec<(EventId, Cell, RecordId)>>;
 
 pub(super) struct ProducerTable {
     pub name: NodeName,
@@ -36,7 +36,8 @@ pub(super) fn producers(model: &Model<'_>) -> Vec<ProducerTable> {
                 .map(|it| (it, Cell::Failed)),
         };
         let states = all.entry(node).or_default().entry(record.number as i64).or_default();
-        states.extend([(sent, Cell::Sent)].into_iter().chain(end));
+        let changes = [(sent, Cell::Sent)].into_iter().chain(end);
+        states.extend(changes.map(|(event, cell)| (event, cell, record.clone())));
     }
     all.retain(|_, states| states.keys().any(|it| last(states, *it) != Some(Cell::Acked)));
     let tables = all.into_iter().map(|(name, states)| {
@@ -50,7 +51,7 @@ pub(super) fn producers(model: &Model<'_>) -> Vec<ProducerTable> {
 }
 
 fn last(states: &States, number: i64) -> Option<Cell> {
-    states.get(&number)?.last().map(|(_, cell)| *cell)
+    states.get(&number)?.last().map(|(_, cell, _)| *cell)
 }
 
 /// Returns the event at which the program first ended after a send, discarding its buffer.
@@ -64,15 +65,15 @@ fn exit(model: &Model<'_>, node: &NodeName, sent: EventId) -> Option<EventId> {
 impl ProducerTable {
     /// Returns the table's note, followed by its row, after an event.
     pub(super) fn rows(&self, model: &Model<'_>, event: EventId) -> Vec<Row> {
-        let cells = self.table.cells(|number| {
+        let row = self.table.row(|number| {
             let states = self.states.get(&number).into_iter().flatten();
-            let now = states.take_while(|(id, _)| *id <= event).last();
-            now.map_or(Cell::Empty, |(_, cell)| *cell)
+            let now = states.take_while(|(id, ..)| *id <= event).last();
+            now.map_or((Cell::Empty, None), |(_, cell, record)| (*cell, Some(record)))
         });
         let state = model.machines.get(&self.name).and_then(|states| states.at(event));
         let is_up = state.is_none_or(|state| text::state(*state) != "down");
         let setup = model.history.setup.producers.get(&self.name);
         let note = setup.map_or(String::new(), |setup| format!("to {}", setup.topic));
-        vec![Row { note, is_up: true, ..Row::default() }, Row { is_up, cells, ..Row::default() }]
+        vec![Row { note, is_up: true, ..Row::default() }, Row { is_up, ..row }]
     }
 }

@@ -1,6 +1,9 @@
 //! The data types of a picture: tables, rows, and changes of rows.
 
-use retrial_history::EventId;
+use std::sync::Arc;
+
+use retrial_history::{EventId, RecordId};
+use retrial_types::SortedSet;
 
 use super::cells::Cell;
 
@@ -16,9 +19,15 @@ pub struct Table {
 }
 
 impl Table {
-    /// Returns a cell for each column that is not a gap.
-    pub(super) fn cells(&self, cell: impl Fn(i64) -> Cell) -> Vec<Option<Cell>> {
-        self.columns.iter().map(|column| column.map(&cell)).collect()
+    /// Returns a row with a cell and its record for each column that is not a gap.
+    pub(super) fn row<'r>(&self, cell: impl Fn(i64) -> (Cell, Option<&'r RecordId>)) -> Row {
+        let cells = self.columns.iter().map(|column| match column.map(&cell) {
+            Some((cell @ (Cell::Empty | Cell::Other | Cell::Key), _)) => (Some(cell), None),
+            Some((cell, record)) => (Some(cell), record.cloned()),
+            None => (None, None),
+        });
+        let (cells, records) = cells.unzip();
+        Row { is_up: true, cells, records, ..Row::default() }
     }
 }
 
@@ -27,9 +36,9 @@ impl Table {
 pub struct RowHead {
     /// A broker, a group, or a producer.
     pub name: String,
-    /// `log`, `record`, `key`, `acknowledged`, `processed`, `effects`, `send()`
+    /// `log`, `key`, `acknowledged`, `processed`, `effects`, `send()`
     pub what: &'static str,
-    /// The number or key of the record in each column, if the row shows these.
+    /// The key of the record in each column, if the row shows keys.
     pub texts: Vec<String>,
 }
 
@@ -42,12 +51,14 @@ impl RowHead {
 /// A row at a moment.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Row {
-    /// `leader`, `committed 5, read by billing/1`
+    /// `leader`, `billing/1, committed offset 5`
     pub note: String,
     /// False if its machine is down or paused.
     pub is_up: bool,
     /// One for each column; none in a gap.
     pub cells: Vec<Option<Cell>>,
+    /// The record in each cell. An offset may hold several in turn, and replicas may differ.
+    pub records: Vec<Option<RecordId>>,
     /// A group's committed offset.
     pub committed: Option<i64>,
 }
@@ -73,6 +84,8 @@ pub struct Picture {
     pub changes: Vec<Change>,
     /// The number of partitions without a table.
     pub omitted: usize,
+    /// The producers of the records in the tables, in the order of their first appearance.
+    pub producers: Vec<Arc<str>>,
     /// The key moments, in order.
     pub scenes: Vec<Scene>,
     /// The index of the scene at which the HTML page opens.
@@ -80,6 +93,23 @@ pub struct Picture {
 }
 
 impl Picture {
+    /// Returns what precedes the numbers of a producer's records in a cell: `#`, or a letter if there are several producers.
+    pub fn prefix(&self, producer: &str) -> char {
+        let initial = |name: &str| name.chars().next().unwrap_or('#').to_ascii_uppercase();
+        let initials: SortedSet<char> = self.producers.iter().map(|name| initial(name)).collect();
+        let index = self.producers.iter().position(|name| **name == *producer).unwrap_or_default();
+        match self.producers.len() {
+            0 | 1 => '#',
+            all if all == initials.len() => initial(producer),
+            _ => char::from(b'A' + (index % 26) as u8),
+        }
+    }
+
+    /// Returns the short name of a record in a cell: `#12`.
+    pub fn label(&self, record: &RecordId) -> String {
+        format!("{}{}", self.prefix(&record.producer), record.number)
+    }
+
     /// Returns the rows of a table after an event: first its note, then those of its heads.
     pub fn after(&self, event: EventId, table: usize) -> Vec<Row> {
         let mut rows = vec![Row::default(); self.tables[table].rows.len() + 1];

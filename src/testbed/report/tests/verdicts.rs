@@ -139,7 +139,7 @@ fn the_finding_counts_records_and_never_calls_an_unknown_good() {
     let all = format!("All {} checked guarantees held.", json(&open(FLAWLESS)).len());
     assert_eq!(summarise(&report(&open(FLAWLESS))), [all.as_str()]);
     let unmet = summarise(&report(&sample::trial(sample::plan(), FLAWLESS)));
-    assert_eq!(unmet, [all.as_str(), "The scenario expects something else."]);
+    assert_eq!(unmet, [all.as_str(), "That is not the expected result."]);
 }
 
 #[test]

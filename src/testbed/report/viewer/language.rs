@@ -1,11 +1,12 @@
 //! Translates the texts of a page.
 //!
-//! Only what a person has written is translated: the texts of a lesson, and the labels of the page. Events, verdicts and
+//! The texts of a lesson, the labels of the page, its headline and the stories of records are translated. Events, verdicts and
 //! evidence stay in English, as in the terminal.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
 
+use indexmap::IndexMap;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -21,6 +22,8 @@ pub struct Catalogue {
     pub(super) page: Map<String, Value>,
     /// All other texts, by their English ones.
     texts: HashMap<String, String>,
+    /// The sentences with `{}` for a number or a name, in the order in which they are tried. A translation has `{0}`, `{1}`.
+    sentences: IndexMap<String, String>,
     missing: RefCell<BTreeSet<String>>,
 }
 
@@ -28,6 +31,7 @@ pub struct Catalogue {
 struct File {
     page: Map<String, Value>,
     labels: HashMap<String, String>,
+    sentences: IndexMap<String, String>,
 }
 
 /// The texts of lessons, from the `chinese.toml` in their directory.
@@ -45,9 +49,9 @@ struct Text {
 impl Catalogue {
     /// Returns the built-in Chinese catalogue of the page's own texts.
     pub fn chinese() -> Self {
-        let File { page, labels } =
+        let File { page, labels, sentences } =
             toml::from_str(CHINESE).expect("the file is a part of the program");
-        Catalogue { code: "zh", page, texts: labels, missing: RefCell::default() }
+        Catalogue { code: "zh", page, texts: labels, sentences, missing: RefCell::default() }
     }
 
     /// Adds the lesson texts from a TOML document. Fails if it is malformed.
@@ -66,11 +70,28 @@ impl Catalogue {
     /// Translates the text, or returns it unchanged.
     pub(super) fn translate(&self, text: &str) -> String {
         let text = plain(text);
-        let translated = self.texts.get(&text).cloned();
+        let translated = self.texts.get(&text).cloned().or_else(|| self.sentence(&text));
         if translated.is_none() && text.contains(char::is_alphabetic) {
             self.missing.borrow_mut().insert(text.clone());
         }
         translated.unwrap_or(text)
+    }
+
+    /// Translates a text that matches one of the sentences, in which each `{}` stands for one word.
+    fn sentence(&self, text: &str) -> Option<String> {
+        let words = Vec::from_iter(text.strip_suffix('.')?.split(' '));
+        self.sentences.iter().find_map(|(english, translation)| {
+            let pattern = Vec::from_iter(english.trim_end_matches('.').split(' '));
+            let pairs = pattern.iter().zip(&words);
+            let is_match = pattern.len() == words.len()
+                && pairs.clone().all(|(expected, word)| *expected == "{}" || expected == word);
+            let values = pairs.filter(|(expected, _)| **expected == "{}").enumerate();
+            is_match.then(|| {
+                values.fold(translation.clone(), |text, (index, (_, word))| {
+                    text.replace(&format!("{{{index}}}"), word)
+                })
+            })
+        })
     }
 }
 
@@ -93,5 +114,13 @@ mod tests {
             .unwrap();
         assert_eq!(catalogue.translate("never heard of {b1}"), "闻所未闻 {b1}");
         assert!(catalogue.add("[[text]]").is_err());
+    }
+
+    #[test]
+    fn a_headline_keeps_its_numbers_and_names() {
+        assert_eq!(
+            Catalogue::chinese().translate("15 orders were lost."),
+            "orders 中有 15 条消息丢失了。"
+        );
     }
 }

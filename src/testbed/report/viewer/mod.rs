@@ -6,6 +6,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `run` | converts one trial to the JSON that the scripts read |
+//! | `cluster` | adds the machines and their links, for `retrial play` |
 //! | `page` | bundles that data, the scripts and the style sheet into one file |
 //! | `check` | the page of `retrial check`: its report, and an excerpt of the trial of each finding |
 //! | `contents` | the index page of `retrial book` |
@@ -17,26 +18,26 @@
 //! | `run.mjs` | the rows of the tables after a given event |
 //! | `scenes.mjs` | one key moment: large tables, a caption, and navigation |
 //! | `tables.mjs` | partitions: their replicas, and the groups that read them |
+//! | `record.mjs` | the story of the record that was clicked |
 //! | `time.mjs` | the time axis, which compresses idle periods |
 //! | `timeline.mjs` | machines, events, messages and faults on a canvas |
 //! | `events.mjs` | that canvas as a component, and the same events as a list |
 //! | `verdicts.mjs` | the summary, and the verdicts with their evidence |
 //! | `app.mjs` | assembles the page, and tracks the current event |
-//! | `play.mjs` | requests a run from `retrial play`, and shows its page |
-//! | `editor.mjs` | the page of `retrial play`: a scenario's text next to its run |
-//! | `game.mjs` | the page of a game: its settings as form fields next to its run |
+//! | `play/` | `retrial play`: the cluster in `stage.mjs`, its time in `player.mjs`, the settings and the file in `panel.mjs`, and their requests in `session.mjs` |
 //! | `check/` | the page of a check: `overview.mjs` with `diagram.mjs` and `matrix.mjs`, and `finding.mjs` |
 //!
 //! `libraries/` contains vendored copies of d3 (scales and zooming) and of preact with htm (components).
 
 mod check;
+mod cluster;
 mod contents;
 mod language;
 mod page;
 mod run;
 
 pub use check::check_page;
-pub use contents::{Entry, contents};
+pub use contents::{Entry, Section, contents};
 pub use language::Catalogue;
-pub use page::{Link, Page, Question, editor, game_page};
+pub use page::{Link, Page, Question};
 pub use run::PageRun;

@@ -8,21 +8,28 @@ use super::{language::Catalogue, run};
 pub(super) const D3: &str = include_str!("libraries/d3.min.js");
 
 /// The JavaScript modules that draw a run, under the names by which they import each other.
-pub(super) const MODULES: [(&str, &str); 7] = [
+pub(super) const MODULES: [(&str, &str); 8] = [
     ("preact", include_str!("libraries/preact.mjs")),
     ("data", include_str!("page/data.mjs")),
     ("run", include_str!("page/run.mjs")),
     ("time", include_str!("page/time.mjs")),
+    ("record", include_str!("page/record.mjs")),
     ("tables", include_str!("page/tables.mjs")),
     ("timeline", include_str!("page/timeline.mjs")),
     ("events", include_str!("page/events.mjs")),
 ];
 
 /// The further modules of a scenario's page.
-const SCENARIO_MODULES: [(&str, &str); 3] = [
-    ("verdicts", include_str!("page/verdicts.mjs")),
-    ("scenes", include_str!("page/scenes.mjs")),
-    ("app", include_str!("page/app.mjs")),
+const SCENARIO_MODULES: [(&str, &str); 2] =
+    [("verdicts", include_str!("page/verdicts.mjs")), ("scenes", include_str!("page/scenes.mjs"))];
+
+/// The further modules of `retrial play`.
+const PLAY_MODULES: [(&str, &str); 5] = [
+    ("session", include_str!("page/play/session.mjs")),
+    ("player", include_str!("page/play/player.mjs")),
+    ("stage", include_str!("page/play/stage.mjs")),
+    ("panel", include_str!("page/play/panel.mjs")),
+    ("app", include_str!("page/play/app.mjs")),
 ];
 
 /// The parts of a page that all its trials share.
@@ -34,8 +41,6 @@ pub struct Page<'a> {
     pub takeaway: Option<&'a str>,
     /// Asked before the run is shown.
     pub question: Option<Question<'a>>,
-    /// True if the scenario is a game for `retrial play`.
-    pub is_game: bool,
     /// Links above the title.
     pub links: &'a [Link<'a>],
     /// `None` for English.
@@ -65,19 +70,7 @@ impl Page<'_> {
     /// Returns the page as an HTML file. The first trial is shown first.
     pub fn html(&self, trials: &[PageRun]) -> String {
         let runs: Vec<String> = trials.iter().map(|shown| self.run(shown)).collect();
-        let title = self.translate(self.title);
-        let head = json!({
-            "title": title,
-            "summary": self.summary.map(|text| self.translate(text)),
-            "takeaway": self.takeaway.map(|text| self.translate(text)),
-            "predict": self.question.map(|question| json!({
-                "ask": self.translate(question.ask),
-                "options": question.options.iter().map(|text| self.translate(text)).collect::<Vec<_>>(),
-                "answer": question.answer,
-            })),
-            "game": self.is_game,
-            "words": self.language.map(|language| &language.page),
-        });
+        let (title, head) = (self.translate(self.title), self.head());
         let data = format!("{{\"runs\":[{}],{}", runs.join(","), &head.to_string()[1..]);
         let code = self.language.map_or("en", |language| language.code);
         let translated: Vec<String> =
@@ -85,7 +78,39 @@ impl Page<'_> {
         let translated =
             self.links.iter().zip(&translated).map(|(link, text)| Link { text, ..*link });
         let top = links(&translated.collect::<Vec<_>>());
-        document(code, &title, &top, &data, D3, "", &[&MODULES[..], &SCENARIO_MODULES].concat())
+        let app = [("app", include_str!("page/app.mjs"))];
+        document(
+            code,
+            &title,
+            &top,
+            &data,
+            D3,
+            "",
+            &[&MODULES[..], &SCENARIO_MODULES, &app].concat(),
+        )
+    }
+
+    /// Returns the page of `retrial play`, which requests its runs. `file` has the name and the text of the scenario.
+    pub fn playground(&self, file: Value) -> String {
+        let mut data = self.head();
+        data["file"] = file;
+        let modules = [&MODULES[..], &SCENARIO_MODULES, &PLAY_MODULES].concat();
+        let style = include_str!("page/play/style.css");
+        document("en", "retrial play", "", &data.to_string(), D3, style, &modules)
+    }
+
+    fn head(&self) -> Value {
+        json!({
+            "title": self.translate(self.title),
+            "summary": self.summary.map(|text| self.translate(text)),
+            "takeaway": self.takeaway.map(|text| self.translate(text)),
+            "predict": self.question.map(|question| json!({
+                "ask": self.translate(question.ask),
+                "options": question.options.iter().map(|text| self.translate(text)).collect::<Vec<_>>(),
+                "answer": question.answer,
+            })),
+            "words": self.language.map(|language| &language.page),
+        })
     }
 
     fn translate(&self, text: &str) -> String {
@@ -95,22 +120,6 @@ impl Page<'_> {
     fn run(&self, shown: &PageRun) -> String {
         run::data(shown, &|text| self.translate(text)).to_string()
     }
-}
-
-/// Returns the page of `retrial play`. `start` has the file's name and text.
-pub fn editor(start: &Value) -> String {
-    playing(start, include_str!("page/editor.mjs"))
-}
-
-/// Returns the page of a game. `start` has its rules and settings.
-pub fn game_page(start: &Value) -> String {
-    playing(start, include_str!("page/game.mjs"))
-}
-
-fn playing(start: &Value, app: &str) -> String {
-    let play = ("play", include_str!("page/play.mjs"));
-    let modules = [MODULES[0], MODULES[1], play, ("app", app)];
-    document("en", "retrial play", "", &start.to_string(), "", "", &modules)
 }
 
 /// Assembles a page. `data` is JSON, and `style` follows the common style sheet. Of the `modules`, `app` is the entry point.

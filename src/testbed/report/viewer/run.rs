@@ -4,10 +4,14 @@ use crate::{
     Cell, Change, Origin, Picture, Report, picture, printed, run_lines, sentence, summarise,
     timeline_lines,
 };
-use retrial_history::{Loss, MachineEvent, Message, NodeName};
+use crate::{picture::story, summary::semantics};
+use indexmap::IndexSet;
+use retrial_history::{Loss, MachineEvent, Message, NodeName, RecordId};
 use retrial_model::{END, MachineState, Model};
 use retrial_verdicts::Trial;
 use serde_json::{Value, json};
+
+use super::cluster::{cluster, is_numbered};
 
 /// The number of partitions that fit on one screen.
 const TABLES: usize = 9;
@@ -26,6 +30,16 @@ pub struct PageRun<'a> {
     pub messages: &'a [Message],
 }
 
+impl PageRun<'_> {
+    /// Returns the data from which `retrial play` draws the run, with the machines and their links.
+    pub fn for_playground(&self) -> Value {
+        let mut data = data(self, &str::to_owned);
+        data["cluster"] = cluster(&Model::of(&self.report.trial.history));
+        data["semantics"] = json!(semantics(self.report));
+        data
+    }
+}
+
 /// Returns the data of one run as JSON. `translate` is for the texts of the scenario, and for labels.
 pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value {
     let PageRun { report, origin, about, messages } = *shown;
@@ -39,7 +53,7 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
         .map(|scene| {
             let caption =
                 if scene.is_narration { &translate(&scene.caption) } else { &scene.caption };
-            json!([scene.event, caption])
+            json!([scene.event, caption, scene.is_narration])
         })
         .collect();
     let timeline = timeline_lines(trial).into_iter().map(|line| {
@@ -63,9 +77,15 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
     let lines = run_lines(report, origin);
     let lines = lines.lines().map(|line| serde_json::from_str(line).expect("the lines are JSON"));
     let lines: Vec<Value> = lines.collect();
+    let model = Model::of(history);
+    let shown = picture.changes.iter().flat_map(|change| &change.now.records).flatten();
+    let shown: IndexSet<&RecordId> = shown.collect();
+    let prefixes = picture.producers.iter().map(|name| json!([picture.prefix(name), name]));
     json!({
         "about": about.map(translate),
-        "finding": summarise(report),
+        "finding": summarise(report).iter().map(|sentence| translate(sentence)).collect::<Vec<_>>(),
+        "records": shown.iter().map(|id| record(&model, &picture, id)).collect::<Vec<_>>(),
+        "prefixes": prefixes.collect::<Vec<_>>(),
         "lines": lines,
         "printed": printed(trial).map(|(event, line)| json!([event.id, line])).collect::<Vec<_>>(),
         "lanes": lanes,
@@ -73,11 +93,11 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
         "timeline": timeline.collect::<Vec<_>>(),
         "events": events.collect::<Vec<_>>(),
         "messages": messages.collect::<Vec<_>>(),
-        "troubles": fault_spans(&Model::of(history), &lanes),
+        "troubles": fault_spans(&model, &lanes),
         "meanings": meanings(&picture, translate),
         "leftOut": picture.omitted,
         "tables": tables(&picture, translate),
-        "changes": picture.changes.iter().map(change).collect::<Vec<_>>(),
+        "changes": picture.changes.iter().map(|one| change(one, &shown)).collect::<Vec<_>>(),
         "scenes": scenes,
         "opens": picture.opens,
     })
@@ -102,11 +122,6 @@ fn lanes(trial: &Trial) -> Vec<NodeName> {
 /// Returns the index of a machine's lane; `None` for the testbed itself.
 fn lane(lanes: &[NodeName], node: &str) -> Option<usize> {
     lanes.iter().position(|lane| **lane == *node)
-}
-
-/// True for names like `b1`, with this letter.
-fn is_numbered(name: &str, letter: char) -> bool {
-    name.strip_prefix(letter).is_some_and(|rest| rest.parse::<u32>().is_ok())
 }
 
 /// Returns the legend: the meaning of each cell letter that occurs.
@@ -136,10 +151,31 @@ fn tables(picture: &Picture, translate: &dyn Fn(&str) -> String) -> Vec<Value> {
     tables
 }
 
-fn change(change: &Change) -> Value {
+/// `shown` has the records of all cells, to which the change refers by their indices.
+fn change(change: &Change, shown: &IndexSet<&RecordId>) -> Value {
     let Change { event, table, row, now } = change;
     let cells: String = now.cells.iter().map(|cell| cell.map_or('~', Cell::letter)).collect();
-    json!([event, table, row, cells, now.note, now.is_up, now.committed])
+    let end = now.records.iter().rposition(Option::is_some).map_or(0, |last| last + 1);
+    let records = now.records[..end].iter().map(|record| shown.get_index_of(record.as_ref()?));
+    json!([
+        event,
+        table,
+        row,
+        cells,
+        now.note,
+        now.is_up,
+        now.committed,
+        records.collect::<Vec<_>>()
+    ])
+}
+
+/// Returns the names of a record, and its story.
+fn record(model: &Model<'_>, picture: &Picture, id: &RecordId) -> Value {
+    let story = story(model, id).into_iter().map(|episode| {
+        let event = model.history.event(episode.event);
+        json!([event.id, event.at, episode.text, event.node, episode.detail, episode.from])
+    });
+    json!({ "name": id.to_string(), "label": picture.label(id), "story": story.collect::<Vec<_>>() })
 }
 
 /// Returns the intervals in which a machine was down or paused, or another fault was active, ordered by their ends.

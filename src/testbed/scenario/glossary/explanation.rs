@@ -17,7 +17,7 @@ pub struct Explanation {
     pub details: Vec<(&'static str, String)>,
     /// The allowed values (of each element, for a list). Empty if they cannot be enumerated.
     pub choices: Vec<String>,
-    /// The paths by which it is found. For a name that is not a key, this is just the name.
+    /// The paths by which it is found. For a name that is not a key, these are the name and its synonyms.
     pub(crate) paths: Vec<Path>,
 }
 

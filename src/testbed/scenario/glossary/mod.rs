@@ -28,17 +28,23 @@ pub(super) const NAME: &str = "NAME";
 #[derive(Debug)]
 pub(super) struct Word {
     pub name: &'static str,
+    /// Other names by which it is found.
+    pub synonyms: &'static [&'static str],
     /// Its name in kafka-python, if that differs.
     pub python: &'static [&'static str],
     pub meaning: &'static str,
 }
 
-/// Defines a list of terms, one per line.
+/// Defines a list of terms, one per line: `"name" | "synonym" = "name in kafka-python": "Meaning."`.
 macro_rules! words {
-    ($(#[$doc:meta])* $list:ident $($name:literal $(= $python:literal)?: $meaning:literal)*) => {
+    (
+        $(#[$doc:meta])* $list:ident
+        $($name:literal $(| $synonym:literal)* $(= $python:literal)?: $meaning:literal)*
+    ) => {
         $(#[$doc])*
         pub(crate) const $list: &[super::Word] = &[$(super::Word {
             name: $name,
+            synonyms: &[$($synonym),*],
             python: &[$($python)?],
             meaning: $meaning,
         }),*];

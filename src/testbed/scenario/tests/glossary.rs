@@ -1,4 +1,4 @@
-//! Tests that `explain` knows the words of the lessons.
+//! Tests that `explain` knows the words of the lessons and of introductory tutorials.
 
 #![allow(clippy::disallowed_methods, reason = "the files are the project's own")]
 
@@ -6,7 +6,7 @@ use std::path::Path;
 
 use toml::{Table, Value};
 
-use crate::explain::{explanations, meanings};
+use crate::explain::{explain, explanations, meanings};
 
 /// Tables whose keys are names that the author chooses.
 const OF_NAMES: [&str; 8] =
@@ -89,4 +89,45 @@ fn every_word_of_the_lessons_is_explained() {
     let is_unknown = |word: &&String| meanings(all, word).next().is_none();
     let unknown: Vec<_> = queries.iter().filter(is_unknown).collect();
     assert_eq!(unknown, [""; 0], "explain them in words/");
+}
+
+/// Terms of introductory tutorials on Kafka and kafka-python, spelled as a reader would type them.
+const TUTORIAL_TERMS: &str = "\
+    Kafka, Apache Kafka, ZooKeeper, zookeeper.connect, broker, cluster, topic, partition, segment, index, log, \
+    offset, replica, replication, leader, follower, Leader Broker, Follower Broker, Min-in-sync-replica, Producer, \
+    Consumer, Client, Group, Consumer Group, message, Message Queue, MQ, Point-to-point, Publish-subscribe, \
+    streaming, At most once, at-most-once, At least once, Exactly once, commit, earliest, latest, Range, \
+    RoundRobin, read before, write behind, Bootstrap Server, key, value, headers, timestamp, timestamp_type, \
+    checksum, serialized_key_size, serialized_value_size, serialized_header_size, serialization, gzip, snappy, \
+    lz4, msgpack, pykafka, confluent-kafka-python, KafkaProducer, KafkaConsumer, TopicPartition, ConsumerRecord, \
+    record_metadata, future, KafkaError, kafka_errors, bootstrap_servers, group_id, auto_offset_reset, \
+    enable_auto_commit, auto_commit_interval_ms, consumer_timeout_ms, compression_type, key_serializer, \
+    value_serializer, key_deserializer, value_deserializer, timeout_ms, server.properties, listeners, \
+    advertised.listeners, PLAINTEXT, broker.id, log.dirs, num.partitions, default.replication.factor, \
+    min.insync.replicas, send(), produce(), flush(), future.get(), poll(), commit(), close(), assign(), \
+    assignment(), subscribe(), subscription(), seek(), seek_to_beginning(), seek_to_end(), position(), \
+    partitions_for_topic(), beginning_offsets(), ISR, HW, LEO, AR, lag, request.required.acks, KRaft, compaction, \
+    tombstone, retention, idempotence";
+
+#[test]
+fn every_term_of_the_tutorials_is_explained() {
+    // A key of scenario files with the same name does not tell the reader what the term means in Kafka.
+    let kinds = [": a term of Kafka", ": a call of Kafka", " setting of ", ": an error, "];
+    let is_explained =
+        |term: &str| explain(term).is_ok_and(|text| kinds.iter().any(|kind| text.contains(kind)));
+    let unknown: Vec<_> = TUTORIAL_TERMS.split(", ").filter(|term| !is_explained(term)).collect();
+    assert_eq!(unknown, [""; 0]);
+}
+
+#[test]
+fn another_name_finds_the_same_entry() {
+    for (other, name) in [
+        ("follower", "partition-leadership"),
+        ("group_id", "group.id"),
+        ("seek_to_end()", "seekToEnd"),
+        ("KafkaError", "KafkaException"),
+    ] {
+        assert_eq!(explain(other).unwrap(), explain(name).unwrap());
+    }
+    assert!(explain("request.required.acks").unwrap().contains("Kafka's `acks`"));
 }

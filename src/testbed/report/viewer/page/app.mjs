@@ -38,7 +38,7 @@ const Other = ({ other }) => html`<section class="other">
 
 const HELP = [
   "This is a recording of one run of a simulated Kafka cluster, not an illustration. Press → to go forward, ← to go back, and Home to go to the start.",
-  "Each partition has a row for each replica, showing its offsets, and one for each group that reads it. Below them is the timeline of the whole run, with a lane for each machine; idle periods are compressed. Click an event to go to it. Hold Shift and scroll to zoom the timeline, and drag to pan.",
+  "Each partition has a row for each replica, and one for each group that reads it. A cell shows which record it holds; click it for the story of that record. Below the partitions is the timeline of the whole run, with a lane for each machine; idle periods are compressed. Click an event to go to it. Hold Shift and scroll to zoom the timeline, and drag to pan.",
 ];
 
 const App = () => {
@@ -102,7 +102,6 @@ const App = () => {
       ${output}
       <div class="about">
         ${run.about && html`<p>${run.about}</p>`}
-        ${data.game && html`<p>${t("This is a game. Play it with")} <code>retrial play ${run.head.file}</code></p>`}
         <details><summary>${t("How to read this page")}</summary>${HELP.map((text) => html`<p key=${text}>${t(text)}</p>`)}</details>
         ${runs.length > 1 &&
         html`<label>${t("Show another run below:")} <select value=${beside} onChange=${(it) => setBeside(+it.target.value)}>

@@ -36,7 +36,7 @@ export const Story = ({ run, event, all, go }) => {
   const list = useRef(null);
   const lines = all
     ? run.events.flatMap(([at], index) => [[index, at, run.says(index)]])
-    : run.timeline.map(([index, at, , lane, word, text]) => [index, at, `${run.lanes[lane] ?? ""} ${word} ${text}`]);
+    : run.timeline.map(([index, at, , lane, word, text]) => [index, at, lane === null && word && text ? `${word}: ${text}` : `${run.lanes[lane] ?? ""} ${word} ${text}`]);
   const now = lines.findLastIndex(([index]) => index <= event);
   // The full list is long, so only the events near the current one are rendered.
   const from = all ? Math.max(0, now - 60) : 0;

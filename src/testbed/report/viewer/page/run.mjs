@@ -32,9 +32,9 @@ export class Run {
   after(event) {
     if (this.upto > 0 && this.changes[this.upto - 1][0] > event) this.forget();
     for (; this.upto < this.changes.length && this.changes[this.upto][0] <= event; this.upto += 1) {
-      const [, table, row, cells, note, isUp, committed] = this.changes[this.upto];
+      const [, table, row, cells, note, isUp, committed, records] = this.changes[this.upto];
       if (row === null) Object.assign(this.now[table], { note, exists: isUp });
-      else this.now[table].rows[row] = { cells, note, isUp, committed };
+      else this.now[table].rows[row] = { cells, note, isUp, committed, records };
     }
     const present = ({ name, columns, rows }, index) => {
       const now = this.now[index];
@@ -51,6 +51,11 @@ export class Run {
   /** Returns the scene at an event or the last one before it. */
   sceneAt(event) {
     return Math.max(0, this.scenes.findLastIndex(([at]) => at <= event));
+  }
+
+  /** Returns the last event at or before a time. */
+  eventAt(time) {
+    return Math.max(0, d3.bisector(([at]) => at).right(this.events, time) - 1);
   }
 
   /** Describes an event. */

@@ -23,7 +23,7 @@ const useHeight = () => {
 };
 
 /** The lesson's question, shown before the result. */
-const Question = ({ chosen, choose }) => {
+export const Question = ({ chosen, choose }) => {
   const { ask, options, answer } = data.predict;
   return html`<div class="question">
     <p>${ask}</p>
@@ -31,7 +31,7 @@ const Question = ({ chosen, choose }) => {
       ${options.map((option, index) => {
         const isRight = index + 1 === answer;
         const sign = chosen === index + 1 || (chosen && isRight) ? (isRight ? "right" : "wrong") : "";
-        return html`<li key=${index}><button class=${sign} onClick=${() => choose(index + 1)}>${option}</button></li>`;
+        return html`<li key=${index}><button class=${sign} onClick=${() => choose(index + 1)}>${option}${{ right: " ✓", wrong: " ✗" }[sign]}</button></li>`;
       })}
     </ol>
   </div>`;
@@ -69,7 +69,7 @@ export const Scenes = ({ run, event, go, answer, setAnswer }) => {
   const [text, kind] = asks && !answer ? [t("What do you think?"), ""] : textOf(run, event, scene);
   return html`<section class="scene">
     ${!asks && html`<${Finding} run=${run} />`}
-    ${asks ? html`<${Question} chosen=${answer} choose=${setAnswer} />` : html`<${Tables} ...${{ run, event }} height=${height - AROUND} />`}
+    ${asks ? html`<${Question} chosen=${answer} choose=${setAnswer} />` : html`<${Tables} ...${{ run, event, go }} height=${height - AROUND} />`}
     <div class="foot">
       <p class="says ${kind} ${sizeOf(text)}" aria-live="polite">
         <time>${seconds(run.events[event][0])}</time> ${text}

@@ -2,10 +2,11 @@
 
 import { html, useLayoutEffect, useRef, useState } from "preact";
 import { t } from "data";
+import { RecordStory } from "record";
 
-/** Cells that have a fixed symbol, by cell letter. Others show the offset, a name or a number. */
+/** The sign below a cell's record, by cell letter. Each state that matters has one, so that none depends on its colour. */
 const SIGNS = {
-  " ": "", "-": "", C: "C", A: "A", k: "✓", x: "✗", s: "…", f: "✗", d: "…", u: "✗", m: "✗", 1: "✓",
+  C: "C", A: "A", k: "✓", x: "✗", s: "…", f: "✗", d: "…", u: "!", m: "✗", 1: "✓", w: "+", D: "≠", p: "=", l: "↶",
 };
 
 const isNumber = (letter) => letter >= "2" && letter <= "9";
@@ -14,12 +15,17 @@ const CLASSES = { " ": "empty", ".": "deleted", "-": "other", 1: "once" };
 
 const classOf = (letter) => CLASSES[letter] ?? (isNumber(letter) ? "is-n" : `is-${letter}`);
 
-const Cell = ({ letter, offset, name, meaning, isMark, isNamed }) => {
+const signOf = (letter) => (isNumber(letter) ? `${letter}×` : (SIGNS[letter] ?? ""));
+
+const Cell = ({ letter, offset, text, record, meaning, isMark, isNamed, isChosen, choose }) => {
   const mark = isMark ? " mark" : "";
   if (letter === "~") return html`<td class="gap${mark}">⋯</td>`;
-  const text = isNumber(letter) ? `${letter}×` : letter === "r" || letter === "l" ? name : (SIGNS[letter] ?? offset);
-  const title = meaning && `${offset}: ${meaning}`;
-  return html`<td class="${classOf(letter)}${mark}${isNamed ? " named" : ""}" title=${title}><i>${text}</i></td>`;
+  const classes = `${classOf(letter)}${mark}${isNamed ? " named" : ""}${isChosen ? " chosen" : ""}`;
+  if (!record) return html`<td class=${classes} title=${meaning}><i>${letter === "r" ? text : signOf(letter)}</i></td>`;
+  const title = `${record.name} @${offset}${meaning ? `: ${meaning}` : ""}`;
+  return html`<td class=${classes}>
+    <button title=${title} aria-label=${title} onClick=${() => choose(record.name)}><b><small>${record.label[0]}</small>${record.label.slice(1)}</b><i>${signOf(letter)}</i></button>
+  </td>`;
 };
 
 /** Rows that are labelled by their machine or group alone. */
@@ -27,31 +33,40 @@ const USUAL = new Set(["log", "processed"]);
 
 const nameOf = ({ of, what, kind }) => (USUAL.has(kind) ? of : `${of} ${what}`.trim());
 
-const Row = ({ row, columns, meanings, isNamed }) => {
-  const { cells, texts, note, isUp, committed } = row;
+/** The offsets above the rows of a partition. */
+export const Offsets = ({ columns }) => html`<tr class="offsets">
+  <th scope="row">${t("offset")}</th>
+  ${columns.map((offset, at) => html`<td key=${at}>${offset}</td>`)}
+</tr>`;
+
+/** One row of cells. `chosen` is the name of the record whose story is shown, and `choose` sets it. */
+export const Row = ({ run, row, name, columns, isNamed, chosen, choose }) => {
+  const { cells, texts, note, isUp, committed, records } = row;
   const found = columns.findIndex((column) => column !== null && column >= committed);
   const mark = committed === null ? -1 : found < 0 ? columns.length : found;
   return html`<tr class=${isUp ? "" : "down"}>
-    <th scope="row">${nameOf(row)}</th>
-    ${columns.map(
-      (offset, at) =>
-        html`<${Cell} key=${at} letter=${cells[at] ?? " "} offset=${offset} name=${texts[at]} meaning=${meanings[cells[at]]} isMark=${at === mark} isNamed=${row.kind !== "log" && isNamed(offset)} />`,
-    )}
+    <th scope="row">${name}</th>
+    ${columns.map((offset, at) => {
+      const record = run.records[records[at]];
+      return html`<${Cell} key=${at} letter=${cells[at] ?? " "} text=${texts[at]} meaning=${run.meanings[cells[at]]} isMark=${at === mark}
+        isNamed=${row.kind !== "log" && isNamed?.(offset)} isChosen=${record && record.name === chosen} ...${{ offset, record, choose }} />`;
+    })}
     <td class="end${mark === columns.length ? " mark" : ""}"></td>
     <td class="note">${committed !== null && note ? html`<i class="bar"></i> ` : ""}${note}</td>
   </tr>`;
 };
 
-const Table = ({ table, meanings, named }) => {
+const Table = ({ run, table, named, chosen, choose }) => {
   const { name, note, columns, rows } = table;
   const isNamed = (offset) => `${name}@${offset}` === named;
   return html`<table class="strip">
     <caption><b>${name}</b> ${note}</caption>
     <tbody>
+      ${columns.length > 0 && rows[0]?.kind === "log" && html`<${Offsets} columns=${columns} />`}
       ${columns.length
         ? rows.map((row, at) => {
             const isNewKind = at > 0 && row.kind !== "log" && rows[at - 1].kind === "log";
-            return html`${isNewKind && html`<tr class="space"></tr>`}<${Row} key=${at} ...${{ row, columns, meanings, isNamed }} />`;
+            return html`${isNewKind && html`<tr class="space"></tr>`}<${Row} key=${at} name=${nameOf(row)} ...${{ run, row, columns, isNamed, chosen, choose }} />`;
           })
         : html`<tr><td class="note">${t("no records")}</td></tr>`}
     </tbody>
@@ -59,21 +74,19 @@ const Table = ({ table, meanings, named }) => {
 };
 
 /** The legend of the cells that are currently visible. */
-const Legend = ({ tables, meanings, leftOut, named }) => {
+export const Legend = ({ run: { meanings, leftOut, prefixes }, tables, named }) => {
   const letters = tables.flatMap((table) => table.rows.flatMap((row) => [...row.cells]));
   // All counts share one entry.
   const told = new Map(letters.filter((one) => meanings[one]).map((one) => [meanings[one], one]));
   return html`<p class="legend">
-    ${[...told].map(([meaning, letter]) => {
-      const text = isNumber(letter) ? `${letter}×` : (SIGNS[letter] ?? "");
-      return html`<span key=${meaning}><i class=${classOf(letter)}>${text}</i> ${meaning}</span>`;
-    })}
+    ${prefixes.map(([prefix, producer]) => html`<span key=${producer}><b>${prefix}0</b> ${t("the first record of {}", producer)}</span>`)}
+    ${[...told].map(([meaning, letter]) => html`<span key=${meaning}><i class=${classOf(letter)}>${signOf(letter)}</i> ${meaning}</span>`)}
     ${named && html`<span key="named"><i class="named"></i> ${named}</span>`}
     ${leftOut > 0 && html`<span key="more">${t("and {} more partitions", leftOut)}</span>`}
   </p>`;
 };
 
-const [LARGEST, SMALLEST] = [130, 15];
+const [LARGEST, SMALLEST] = [130, 21];
 /** The spacing between two cells, and between two tables. */
 const [GAP, APART] = [3, 36];
 
@@ -95,7 +108,8 @@ const fit = (tables, width, height) => {
     notes: longest(rows.map((row) => row.note), 400) * 0.88,
     caption: longest([`${name} ${note}`], 600),
     columns: columns.length,
-    rows: Math.max(rows.length, 1),
+    // The offsets take half a row.
+    rows: Math.max(rows.length, 1) + 0.5,
   }));
   for (let cell = LARGEST; cell > SMALLEST; cell -= 1) {
     const letter = lettersOf(cell);
@@ -105,7 +119,7 @@ const fit = (tables, width, height) => {
       const wide = Math.max(row, box.caption * letter);
       if (x > 0 && x + wide > width) [x, used, line] = [0, used + line, 0];
       x += wide + APART;
-      line = Math.max(line, box.rows * (Math.max(cell * 0.86, letter * 1.45) + GAP) + 1.5 * letter + 26);
+      line = Math.max(line, box.rows * (Math.max(cell, letter * 1.45) + GAP) + 1.5 * letter + 26);
       if (wide > width) used = Infinity;
     }
     if (used + line <= height) return cell;
@@ -117,8 +131,9 @@ const fit = (tables, width, height) => {
 const PAPER = [1010, 330];
 
 /** Shows tables as large as the space allows. `named` is a record to point out, such as `orders-2@3`. */
-export const Tables = ({ run, event, height, named }) => {
-  const { meanings, leftOut } = run;
+export const Tables = ({ run, event, height, named, go }) => {
+  const [chosen, choose] = useState(null);
+  const record = run.records.find(({ name }) => name === chosen);
   const tables = run.after(event);
   const place = useRef(null);
   const [width, setWidth] = useState(0);
@@ -137,7 +152,8 @@ export const Tables = ({ run, event, height, named }) => {
   const size = width ? fit(tables, ...room) : SMALLEST;
   return html`<div class="tables" ref=${place} style="--cell: ${size}px">
     ${tables.length ? "" : html`<p class="dim">${t("There is no topic yet.")}</p>`}
-    ${tables.map((table) => html`<${Table} key=${table.name} ...${{ table, meanings, named }} />`)}
-    <${Legend} ...${{ tables, meanings, leftOut, named }} />
+    ${tables.map((table) => html`<${Table} key=${table.name} ...${{ run, table, named, chosen, choose }} />`)}
+    <${Legend} ...${{ run, tables, named }} />
+    ${record && html`<${RecordStory} ...${{ record, event, go }} close=${() => choose(null)} />`}
   </div>`;
 };

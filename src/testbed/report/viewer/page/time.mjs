@@ -8,9 +8,9 @@ const KNOTS = 400;
 /** The relative width of a gap between two events, which grows with the logarithm of its duration. */
 const room = (nanoseconds) => 1 + Math.log2(1 + nanoseconds / MILLISECOND);
 
-/** Returns a scale from virtual time to `0..width`, for events at these ascending times. */
-export const foldedScale = (times, end, width) => {
-  const step = Math.max(1, Math.ceil(times.length / KNOTS));
+/** Returns a scale from virtual time to `0..width`, for events at these ascending times. Without a width, each gap keeps its room. */
+export const foldedScale = (times, end, width, most = KNOTS) => {
+  const step = Math.max(1, Math.ceil(times.length / most));
   const chosen = times.filter((_, index) => index % step === 0);
   const knots = [...new Set([0, ...chosen, Math.max(end, 1)])].sort((a, b) => a - b);
   const places = [0];
@@ -18,7 +18,7 @@ export const foldedScale = (times, end, width) => {
     places.push(places[index - 1] + room(knots[index] - knots[index - 1]));
   }
   const all = places.at(-1);
-  return d3.scaleLinear(knots, places.map((place) => (place / all) * width));
+  return d3.scaleLinear(knots, places.map((place) => (place / all) * (width ?? all)));
 };
 
 /** Returns a time in seconds, as the terminal shows it: `3.074s`. */

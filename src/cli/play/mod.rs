@@ -1,26 +1,30 @@
-//! `retrial play`: an HTTP server on the loopback interface, whose page shows a scenario's text next to its run.
+//! `retrial play`: an HTTP server on the loopback interface, whose page shows a cluster that the student can break.
 //!
-//! After every edit the page posts the text, or the changed settings of a game. The response is a page like that of
-//! `run --html`, or the errors in the file.
+//! The text of the scenario is the only state, and the page has it. A click posts that text with an `edit`. The response has the
+//! new text, its `controls` and its run. So `retrial run` repeats whatever the page shows.
+
+mod controls;
+mod edit;
 
 use std::io::{Cursor, Read};
-use std::{ops::RangeInclusive, path::Path, sync::Arc};
+use std::path::Path;
 
 use anyhow::{Context, anyhow};
-use retrial_env::Lock;
-use retrial_report::viewer::{editor, game_page};
-use retrial_report::{Origin, Tally, as_expected};
-use retrial_scenario::{Game, Problems, Scenario, settings_of};
-use retrial_trial::{Job, sweep};
-use retrial_verdicts::Trial;
+use retrial_report::viewer::PageRun;
+use retrial_report::{Origin, Report};
+use retrial_scenario::Scenario;
+use retrial_trial::run_trial;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tiny_http::{Header, Method, Request, Response, Server};
 
-use super::consent::Consent;
-use super::page::{page, run_all};
 use super::{
-    args::Play, exit::Exit, lessons, scenarios, secrets, streams::Streams, sweep::threads,
+    args::Play, exercise, exit::Exit, lessons, page, scenarios, streams::Streams, sweep::threads,
 };
+use edit::Edit;
+
+/// The page would otherwise be a way to run any command.
+const NO_PROGRAMS: &str = "`retrial play` starts no real programs, servers or Apache Kafka. Use `retrial run FILE --html PAGE`";
 
 /// Protects against cross-site request forgery: another origin cannot send a custom header without a CORS preflight,
 /// which this server never grants.
@@ -35,25 +39,20 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
     let saved = lessons::find(&args.file)
         .map_or(args.file.clone(), |it| format!("{}{}", it.name, scenarios::SUFFIX).into());
     let file = EditedFile { given: &args.file, saved: &saved };
-    let first = read(file.current())?;
+    let first =
+        Scenario::load("scenario", &file.current().display().to_string(), &file.text()?, &[]);
+    anyhow::ensure!(!first.is_ok_and(|scenario| scenario.plan.needs_host()), NO_PROGRAMS);
     let server = Server::http(("127.0.0.1", args.port))
         .map_err(|error| anyhow!("failed to listen on port {}: {error}", args.port))?;
     let address = server.server_addr();
     let secret = secret()?;
     streams.print(&format!(
-        "http://{address}/{secret}/ shows {}. Press Ctrl-C to stop.\n",
-        file.current().display()
+        "http://{address}/{secret}/ shows {}. Open it in a browser, and press Ctrl-C to stop.\n",
+        scenarios::name(file.current())
     ))?;
     streams.out.flush()?;
-    let mut session = Session {
-        file,
-        port: server.server_addr().to_ip().map_or(0, |it| it.port()),
-        secret,
-        consent: streams.consent.clone(),
-        first,
-        game: None,
-    };
-    session.game = session.load(&session.first).ok().and_then(|scenario| scenario.game);
+    let port = server.server_addr().to_ip().map_or(0, |address| address.port());
+    let session = Session { file, port, secret };
     // One thread per request, so that a slow reader of one response does not block the next.
     std::thread::scope(|scope| {
         loop {
@@ -91,6 +90,15 @@ impl EditedFile<'_> {
     fn current(&self) -> &Path {
         if self.saved.exists() { self.saved } else { self.given }
     }
+
+    /// Returns the text as the page has it.
+    fn text(&self) -> anyhow::Result<String> {
+        let text = read(self.current())?.replace("\r\n", "\n");
+        match lessons::find(self.current()) {
+            Some(_) => edit::for_playing(&text),
+            None => Ok(text),
+        }
+    }
 }
 
 struct Session<'a> {
@@ -98,10 +106,16 @@ struct Session<'a> {
     port: u16,
     /// The first segment of every path. Other users of this computer can reach the port, but do not know this.
     secret: String,
-    consent: Consent,
-    /// The file's text at startup, to which a game's changes apply.
-    first: String,
-    game: Option<Game>,
+}
+
+/// The body of a request for a run.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Trial {
+    text: String,
+    edit: Option<Edit>,
+    /// By default the first seed of an exercise, or else that of the file.
+    seed: Option<u64>,
 }
 
 impl Session<'_> {
@@ -115,16 +129,11 @@ impl Session<'_> {
         if text.len() > MAX_BYTES {
             return Ok(plain(413, "the text is too long for a scenario"));
         }
-        let (path, query) = url.split_once('?').unwrap_or((url, ""));
-        match (request.method(), path) {
+        match (request.method(), url) {
             (Method::Get, "/") => self.page(),
-            (Method::Post, "/run") => self.run(&text, number(query, "seed")?),
-            (Method::Post, "/seeds") => {
-                let first = number(query, "first")?;
-                let last = number(query, "last")?;
-                self.seeds(&text, first.unwrap_or(1)..=last.unwrap_or(1))
-            }
-            (Method::Post, "/save") if self.game.is_none() => self.save(&text),
+            (Method::Post, "/run") => self.run(serde_json::from_str(&text)?),
+            (Method::Post, "/judge") => self.judge(&text),
+            (Method::Post, "/save") => self.save(&text),
             _ => Ok(plain(404, "not found")),
         }
     }
@@ -145,32 +154,26 @@ impl Session<'_> {
         is_here && (*request.method() == Method::Get || header(request, CSRF_HEADER).is_some())
     }
 
-    /// Loads the text that the page sent. In a game, that is the changed settings, one per line.
-    fn load(&self, text: &str) -> Result<Scenario, Problems> {
-        let shown = self.file.current().display().to_string();
-        let name = scenarios::name(self.file.current());
-        if self.game.is_none() {
-            return Scenario::load(&name, &shown, text, &[]);
+    /// Loads a text that the page has sent. Every trial comes from here. The error lists the problems.
+    fn load(&self, text: &str) -> Result<Scenario, Vec<Value>> {
+        let (name, shown) =
+            (scenarios::name(self.file.saved), self.file.saved.display().to_string());
+        let scenario =
+            Scenario::load(&name, &shown, text, &[]).map_err(|problems| problems.to_json())?;
+        match scenario.plan.needs_host() {
+            true => Err(vec![json!({ "line": 1, "column": 1, "message": NO_PROGRAMS })]),
+            false => Ok(scenario),
         }
-        let changes: Vec<String> = text.lines().map(str::to_owned).collect();
-        Scenario::load(&name, &shown, &self.first, &changes)
     }
 
     fn page(&self) -> anyhow::Result<HttpResponse> {
-        let Some(game) = self.game else {
-            let text = read(self.file.current())?.replace("\r\n", "\n");
-            return Ok(html(&editor(&json!({ "file": self.file.saved, "text": text }))));
-        };
-        let scenario = self.load("").map_err(|_| anyhow!("the file has errors"))?;
-        let settings = settings_of(&self.first)?;
-        Ok(html(&game_page(&json!({
-            "title": scenario.title,
-            "summary": scenario.summary,
-            "settings": settings,
-            "changes": game.changes,
-            "first": scenario.seeds.start(),
-            "last": scenario.seeds.end(),
-        }))))
+        let text = self.file.text()?;
+        // A file with errors opens too, so that they can be corrected.
+        let scenario = self.load(&text).or_else(|_| self.load("scenario = 1"));
+        let scenario = scenario.map_err(|problems| anyhow!("{problems:?}"))?;
+        let file =
+            json!({ "name": self.file.saved, "text": text, "exists": self.file.saved.exists() });
+        Ok(respond(200, "text/html; charset=utf-8", &page::frame(&scenario).playground(file)))
     }
 
     /// Saves the file, unless it has changed on disk since the page loaded it. `body` is a JSON array of the old and
@@ -179,7 +182,7 @@ impl Session<'_> {
         let [before, after]: [String; 2] =
             serde_json::from_str(body).context("expected an array of two strings")?;
         let now = read(self.file.current())?;
-        if now.replace("\r\n", "\n") != before {
+        if self.file.text()? != before {
             return Ok(plain(409, "not saved: the file has changed on disk. Reload the page"));
         }
         // Browsers normalise line endings to LF.
@@ -188,53 +191,54 @@ impl Session<'_> {
         Ok(plain(200, "saved"))
     }
 
-    /// Runs the scenario and its variants, or only the base scenario with the given seed.
-    fn run(&self, text: &str, seed: Option<u64>) -> anyhow::Result<HttpResponse> {
-        let mut scenario = match self.load(text) {
+    /// Applies the edit, and runs the scenario without its variants.
+    fn run(&self, Trial { text, edit, seed }: Trial) -> anyhow::Result<HttpResponse> {
+        let text = match edit {
+            Some(edit) => edit.apply(&text)?,
+            None => text,
+        };
+        let scenario = match self.load(&text) {
             Ok(scenario) => scenario,
-            Err(problems) => return Ok(data(422, &Value::Array(problems.to_json()))),
+            Err(problems) => return Ok(data(422, &json!({ "text": text, "problems": problems }))),
         };
-        if let Err(error) = self.consent.admit_all(&mut scenario) {
-            return Ok(data(
-                422,
-                &json!([{ "line": 1, "column": 1, "message": error.to_string() }]),
-            ));
-        }
-        let file = self.file.current().display().to_string();
+        let exercise = scenario.exercise.as_ref();
+        let seed = seed
+            .or_else(|| exercise?.order(&scenario.seeds).next())
+            .unwrap_or(scenario.plan.run.seed);
         let origin = Origin {
-            file,
-            overrides: Vec::new(),
+            file: scenario.file.clone(),
             variants: scenario.variants.len(),
-            env: self.consent.given.names(),
+            ..Origin::default()
         };
-        // Each edit shows its result at once, and may change the answer.
-        scenario.predict = None;
-        let page = page(&scenario, &origin, &run_all(&scenario, seed), &[], None);
-        Ok(html(&secrets::mask_file(&page)))
+        let report = Report::new(run_trial(&scenario.plan, None, seed));
+        let run = PageRun { report: &report, origin: &origin, about: None, messages: &[] };
+        let exercise = exercise.map(|exercise| {
+            json!({ "hints": exercise.hints, "takeaway": exercise.takeaway, "hasSteps": exercise.may_change.iter().any(|key| key == "step") })
+        });
+        Ok(data(
+            200,
+            &json!({
+                "text": text,
+                "run": run.for_playground(),
+                "controls": controls::of(&scenario),
+                "hasSteps": !scenario.plan.steps.is_empty() || scenario.plan.chaos.is_some(),
+                "exercise": exercise,
+            }),
+        ))
     }
 
-    /// Runs these seeds, and returns the failing ones with their reasons.
-    fn seeds(&self, text: &str, seeds: RangeInclusive<u64>) -> anyhow::Result<HttpResponse> {
-        let Ok(mut scenario) = self.load(text) else {
-            return Ok(plain(422, "the file has errors"));
-        };
-        self.consent.admit_all(&mut scenario)?;
-        let failed = failures(&scenario, seeds);
-        let failed = failed.iter().map(|(seed, why)| json!({ "seed": seed, "why": why }));
-        Ok(data(200, &Value::Array(failed.collect())))
+    /// Returns the seed on which an exercise fails, or null if it is solved.
+    fn judge(&self, text: &str) -> anyhow::Result<HttpResponse> {
+        let scenario = self.load(text).ok().filter(|scenario| scenario.exercise.is_some());
+        let scenario = scenario.context("the file is no valid exercise")?;
+        let failure = exercise::first_failure(&scenario, threads(None));
+        Ok(data(200, &json!({ "failure": failure, "seeds": scenario.seeds.count() })))
     }
 }
 
 fn header<'r>(request: &'r Request, name: &'static str) -> Option<&'r str> {
     let found = request.headers().iter().find(|header| header.field.equiv(name));
     found.map(|header| header.value.as_str())
-}
-
-/// Returns a numeric parameter of a query string such as `first=1&last=50`.
-fn number(query: &str, key: &str) -> anyhow::Result<Option<u64>> {
-    let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
-    let value = pairs.find(|(name, _)| *name == key).map(|(_, value)| value.parse());
-    value.transpose().with_context(|| format!("`{key}` is not a number"))
 }
 
 fn respond(status: u16, kind: &str, body: &str) -> HttpResponse {
@@ -246,33 +250,6 @@ fn plain(status: u16, text: &str) -> HttpResponse {
     respond(status, "text/plain; charset=utf-8", text)
 }
 
-fn html(text: &str) -> HttpResponse {
-    respond(200, "text/html; charset=utf-8", text)
-}
-
 fn data(status: u16, value: &Value) -> HttpResponse {
     respond(status, "application/json", &value.to_string())
-}
-
-/// Returns why the trial failed, one reason per line.
-fn reason(trial: &Trial) -> String {
-    let mut tally = Tally::new(Arc::clone(&trial.plan), None);
-    tally.add(trial);
-    tally.first_failure.map_or(String::new(), |failure| failure.lines.join("\n"))
-}
-
-/// Runs these seeds in parallel. Returns the failing ones in ascending order, each with its reasons.
-fn failures(scenario: &Scenario, seeds: RangeInclusive<u64>) -> Vec<(u64, String)> {
-    let jobs: Vec<Job> =
-        seeds.map(|seed| Job { plan: Arc::clone(&scenario.plan), variant: None, seed }).collect();
-    let failed = Lock::new(Vec::new());
-    sweep(&jobs, threads(None), Job::run, |_, trial| {
-        if !as_expected(trial) {
-            let failure = (trial.seed, reason(trial));
-            failed.lock().push(failure);
-        }
-    });
-    let mut failed = failed.into_inner();
-    failed.sort();
-    failed
 }
