@@ -9,8 +9,8 @@ use crate::clients::environment::python;
 const SAMPLE: &str = r#"{"order_id": "A", "weight": 3}"#;
 const CONSUMER: (&str, &str) = ("main.py", include_str!("fixtures/programs/undeclared.py"));
 
-/// A directory with a `main.py`.
-pub(crate) struct Project(TempDir);
+/// A directory, with the path of the Python program in it.
+pub(crate) struct Project(TempDir, &'static str);
 
 impl Project {
     pub fn new(files: &[(&str, &str)]) -> Project {
@@ -20,7 +20,13 @@ impl Project {
             fs::create_dir_all(file.parent().unwrap()).unwrap();
             fs::write(file, text).unwrap();
         }
-        Project(directory)
+        Project(directory, "main.py")
+    }
+
+    /// Returns a directory that has this program only as an installed package.
+    pub fn installed(program: &str) -> Project {
+        const PATH: &str = "site-packages/main.py";
+        Project(Project::new(&[(PATH, program)]).0, PATH)
     }
 
     /// Returns all that a check prints, which has to end with this exit code.
@@ -32,7 +38,7 @@ impl Project {
     #[track_caller]
     fn check_with(&self, mut command: Command, code: i32, arguments: &[&str]) -> String {
         command.current_dir(self.0.path()).arg("check").args(arguments);
-        let output = command.arg("--").arg(python()).arg("main.py").output().unwrap();
+        let output = command.arg("--").arg(python()).arg(self.1).output().unwrap();
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert_eq!(output.status.code(), Some(code), "{printed}");
         printed.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -56,7 +62,7 @@ impl Project {
         }
     }
 
-    fn read(&self, name: &str) -> String {
+    pub fn read(&self, name: &str) -> String {
         fs::read_to_string(self.0.path().join(name)).unwrap()
     }
 }

@@ -78,7 +78,7 @@ fn only_a_program_that_could_still_act_is_cut_off() {
         ("drops", &idle, &["idle"]),
         ("drops-and-holds", &idle, &["idle"]),
         ("holds", &idle, &["idle", "run.idle-timeout: it holds orders-0@2"]),
-        ("late", &idle, &["idle", "run.idle-timeout: one of its threads sleeps"]),
+        ("late", &idle, &[]),
         ("calls", &idle, &["idle", "run.idle-timeout: it has waited for a response from payments"]),
         ("late", &["run.limit=40s"], &["run.limit: billing has received orders-0@2"]),
         ("late", &["run.end=20s", "run.heal=false"], &["run.end: billing has received orders-0@2"]),
@@ -90,6 +90,9 @@ fn only_a_program_that_could_still_act_is_cut_off() {
         let mut pairs = endings.iter().zip(expected);
         assert!(pairs.all(|(one, start)| one.starts_with(start)), "{mode}: {endings:?}");
     }
+    // A sleep is awaited for an hour at most.
+    let endings = endings(&run("late", 10_000, &idle));
+    assert!(endings[1].starts_with("run.idle-timeout: one of its threads sleeps"), "{endings:?}");
 }
 
 #[test]

@@ -193,10 +193,11 @@ pub(super) struct Check {
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub overrides: Vec<String>,
 
-    /// What is required: exactly-once, ordered, skips-malformed[=TEXT] or OUTPUT=LEVEL
+    /// What is required: exactly-once, ordered, skips-malformed[=TEXT], survives-operators or OUTPUT=LEVEL
     ///
     /// `exactly-once` also fails on duplicates, and `ordered` on reordered keys. `skips-malformed` fails if the program stops at a
-    /// null key or value, or at a value that it cannot parse: TEXT, or else "malformed_by_retrial".
+    /// null key or value, at an unusual field, or at a value that it cannot parse: TEXT, or else "malformed_by_retrial".
+    /// `survives-operators` fails if it loses work after its topic is recreated, or after its group is rewound.
     ///
     /// The level of an output is best-effort, at-least-once or exactly-once, as in 'table audit=best-effort'. In its name, *
     /// stands for any text.
@@ -215,7 +216,7 @@ pub(super) struct Check {
     #[arg(long = "for", value_name = "TIME", help_heading = SEARCH)]
     pub time: Option<Span>,
 
-    /// Stop after this wall-clock time, such as 5m, and report what has been tried
+    /// Stop after this wall-clock time, such as 5m, and report what has been tried. Running trials get a tenth more, to be judged
     #[arg(long, value_name = "TIME", help_heading = SEARCH)]
     pub budget: Option<Span>,
 

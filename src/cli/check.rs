@@ -69,6 +69,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         interrupt,
         began,
         budget: args.budget.map(|budget| budget.0),
+        deadline: Default::default(),
         trial_time: Default::default(),
     };
     if args.write.is_some() {
@@ -97,7 +98,8 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
             found => found.flatten(),
         };
     let (plan, accepted, text) = plan(args, found.as_ref(), streams)?;
-    let options = options(args, found.as_ref(), accepted);
+    let deadline = limits.deadline.clone();
+    let options = Options { deadline, ..options(args, found.as_ref(), accepted) };
     match (&args.write, &found) {
         (Some(file), Some(found)) => return contract::write(file, found, &plan, &options, streams),
         (Some(file), None) => return contract::update(file, &plan, &options, streams),
@@ -342,12 +344,7 @@ fn infer_scenario(
         topic: args.topic.clone(),
         line: args.line.clone(),
         outputs,
-        overrides: args
-            .overrides
-            .iter()
-            .filter(|it| it.starts_with("run.tune-runtimes"))
-            .cloned()
-            .collect(),
+        overrides: args.overrides.clone(),
         needs_order: required.contains(&retrial_check::Semantics::Ordered),
         is_to_be_saved: args.write.is_some(),
     };
@@ -400,6 +397,7 @@ fn options(args: &Check, found: Option<&Discovered>, accepted: Vec<Acceptance>) 
         fails_fast: args.fail_fast,
         shard: args.shard,
         threads: threads(args.jobs),
+        deadline: Default::default(),
     }
 }
 
@@ -474,7 +472,9 @@ impl Session<'_> {
         );
         let has_page = args.reports.out.is_some() || report.result != Conclusion::Pass;
         let shown = outcome.findings.iter().zip(&report.findings);
-        let shown = shown.take(if has_page { MAX_PAGE_RUNS } else { 0 }).map(|(finding, shown)| {
+        let most =
+            if args.fail_fast && report.result == Conclusion::Fail { 1 } else { MAX_PAGE_RUNS };
+        let shown = shown.take(if has_page { most } else { 0 }).map(|(finding, shown)| {
             let needs_line = shown.cause.is_some() && shown.severity == Severity::Failure;
             (Arc::new(finding.plan()), needs_line.then(|| shown.clone()))
         });
@@ -581,7 +581,8 @@ fn reporter(
     const REDUCTION: usize = 6;
     let (began, mut first_round) = (Instant::now(), None);
     let roughly = move |trials: usize| Estimate::Roughly(trials.div_ceil(threads) as u32);
-    move |progress| match progress {
+    move |progress| {
+        match progress {
         Progress::Random(_) if began.elapsed() >= time => ControlFlow::Break(()),
         Progress::Random(done) => {
             let end = began.checked_add(time).map(Estimate::At);
@@ -604,10 +605,12 @@ fn reporter(
         }
         Progress::Doing(what, trials) => updates.status(what, Estimate::Trials(trials)),
         Progress::Results(outcome) => updates.send(Update::Results(Box::new(outcome.clone()))),
-        Progress::Restarting => updates.send(Update::Note(
-            "    Longer serial runs show more than the first ones. The check begins again, \
-             and judges its findings so far by those.",
-        )),
+        Progress::Restarting(difference) => updates.send(Update::Note(format!(
+            "    Longer serial runs show more than the first ones: {}. The check begins again, and judges its findings so \
+             far by those.",
+            secrets::mask(difference)
+        ))),
+    }
     }
 }
 

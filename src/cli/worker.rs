@@ -1,6 +1,7 @@
 //! Runs the phases of a check on a thread of their own, so that a signal or the end of the budget need not wait for a trial.
 //!
-//! A phase that is stopped is abandoned. Its programs end with this process, and so do their directories.
+//! A phase that is stopped is abandoned. Its programs end with this process, and so do their directories. Only at the end of the
+//! budget do the trials with faults get a little more time, in which they judge the rounds that have ended.
 #![allow(clippy::disallowed_methods, reason = "wall-clock time and a thread, outside any trial")]
 
 use std::{
@@ -12,17 +13,23 @@ use std::{
 };
 
 use retrial_check::Outcome;
+use retrial_host::{Deadline, simulated_time};
 
 use super::{interrupt::Interrupt, progress::LiveLine, streams::Streams};
 
 /// How often the signals and the time are looked at.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The budget is this many times as long as the time that those trials get.
+const BUDGET_PER_GRACE: u32 = 10;
+
 /// What ends a check early.
 pub(super) struct Limits {
     pub interrupt: Interrupt,
     pub began: Instant,
     pub budget: Option<Duration>,
+    /// It passes with the budget.
+    pub deadline: Deadline,
     /// What a trial of one member without faults has last taken.
     pub trial_time: Cell<Option<Duration>>,
 }
@@ -44,7 +51,7 @@ pub(super) enum Update {
     /// Its results so far.
     Results(Box<Outcome>),
     /// A line to print.
-    Note(&'static str),
+    Note(String),
 }
 
 /// The end of a channel on which a phase sends those.
@@ -71,6 +78,11 @@ impl Limits {
             || self.budget.is_some_and(|budget| self.began.elapsed() >= budget)
     }
 
+    fn has_grace(&self) -> bool {
+        let end = self.budget.map(|budget| budget.saturating_add(budget / BUDGET_PER_GRACE));
+        !self.interrupt.is_pressed() && end.is_some_and(|end| self.began.elapsed() < end)
+    }
+
     /// Runs a phase, and shows its status on standard error. Returns `None` if a limit is reached first. `on_results` returns
     /// the text to print about them.
     pub fn run<T: Send + 'static>(
@@ -86,6 +98,7 @@ impl Limits {
         let sender = Updates(sender, self.interrupt.clone());
         let worker = thread::spawn(move || phase(sender));
         let (mut line, mut status) = (LiveLine::new(streams), Status::new(String::new(), None));
+        let mut has_rounds = false;
         let is_done = loop {
             let first = updates.recv_timeout(POLL_INTERVAL);
             let is_done = matches!(first, Err(RecvTimeoutError::Disconnected));
@@ -98,16 +111,20 @@ impl Limits {
                         self.learn(&std::mem::replace(&mut status, Status::new(text, estimate)))
                     }
                     Update::Results(outcome) => {
+                        has_rounds = outcome.reference.is_some();
                         let text = on_results(*outcome, streams);
                         text.lines().for_each(|text| line.print(streams.err, text));
                     }
-                    Update::Note(text) => line.print(streams.err, text),
+                    Update::Note(text) => line.print(streams.err, &text),
                 }
             }
-            if is_done || is_reached {
+            if is_reached {
+                self.deadline.expire();
+            }
+            if is_done || (is_reached && !(has_rounds && self.has_grace())) {
                 break !is_reached;
             }
-            line.show(streams.err, || self.describe(&status));
+            line.show(streams.err, || self.describe(&status, simulated_time() - status.simulated));
         };
         line.finish();
         self.learn(&status);
@@ -123,8 +140,13 @@ impl Limits {
         }
     }
 
-    /// Returns `[1:05] 13 of 57 rounds, about 2:30 left`.
-    fn describe(&self, Status { text, since, estimate }: &Status) -> String {
+    /// Returns `[1:05] 13 of 57 rounds (+4:10 of virtual time), about 2:30 left`. One trial may take minutes, and only its
+    /// virtual time shows that it advances.
+    fn describe(
+        &self,
+        Status { text, since, estimate, .. }: &Status,
+        simulated: Duration,
+    ) -> String {
         let clock = |time: Duration| format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60);
         let end = estimate.and_then(|estimate| match estimate {
             Estimate::At(end) => Some(end),
@@ -134,7 +156,9 @@ impl Limits {
         });
         let left = end.and_then(|end| end.checked_duration_since(Instant::now()));
         let left = left.map(|left| format!(", about {} left", clock(left))).unwrap_or_default();
-        format!("[{}] {text}{left}", clock(self.began.elapsed()))
+        let simulated =
+            (!simulated.is_zero()).then(|| format!(" (+{} of virtual time)", clock(simulated)));
+        format!("[{}] {text}{}{left}", clock(self.began.elapsed()), simulated.unwrap_or_default())
     }
 }
 
@@ -142,12 +166,14 @@ impl Limits {
 struct Status {
     text: String,
     since: Instant,
+    /// The virtual time of all trials before it.
+    simulated: Duration,
     estimate: Option<Estimate>,
 }
 
 impl Status {
     fn new(text: String, estimate: Option<Estimate>) -> Self {
-        Status { text, since: Instant::now(), estimate }
+        Status { text, since: Instant::now(), simulated: simulated_time(), estimate }
     }
 }
 
@@ -157,15 +183,24 @@ mod tests {
 
     #[test]
     fn an_activity_is_estimated_from_the_trials_before_it() {
-        let (interrupt, trial_time) = Default::default();
-        let limits = Limits { interrupt, began: Instant::now(), budget: None, trial_time };
+        let (interrupt, deadline, trial_time) = Default::default();
+        let limits =
+            Limits { interrupt, began: Instant::now(), budget: None, deadline, trial_time };
         let status = |estimate| Status::new("working".into(), Some(estimate));
-        assert!(limits.describe(&status(Estimate::Trials(3))).ends_with("] working"));
+        assert!(
+            limits
+                .describe(&status(Estimate::Trials(3)), Duration::from_secs(70))
+                .ends_with("] working (+1:10 of virtual time)")
+        );
         let since = Instant::now() - Duration::from_secs(2);
         limits.learn(&Status { since, ..status(Estimate::Roughly(2)) });
         assert_eq!(limits.trial_time.get(), None);
         limits.learn(&Status { since, ..status(Estimate::Trials(2)) });
         assert!(limits.trial_time.get() >= Some(Duration::from_secs(1)));
-        assert!(limits.describe(&status(Estimate::Roughly(6_000))).contains("] working, about "));
+        assert!(
+            limits
+                .describe(&status(Estimate::Roughly(6_000)), Duration::ZERO)
+                .contains("] working, about ")
+        );
     }
 }

@@ -111,12 +111,16 @@ pub enum Symptom {
     Loss,
     /// Input still waits long after the fault.
     Stall,
-    /// A stall on a malformed record.
+    /// A stall on a malformed or an unusual record.
     Blocked,
     /// A stall on a record without a key or without a value.
     BlockedByNull,
     /// A stall on a request that a service rejects for good.
     BlockedByRejection,
+    /// Work is lost or waits after an operator has deleted a topic and created it again.
+    AfterRecreation,
+    /// The same after an operator has reset the group's offsets to the beginning. With exactly-once required, also a duplicate.
+    AfterRewind,
     /// A process stops working, although no work waits for it.
     Hang,
     /// The work is done, and its offsets are not committed.
@@ -167,6 +171,8 @@ pub enum Delivery {
     NotJudged,
     /// Records go there after a fault, as to a dead-letter topic. They count as done if the contract permits that.
     Diverted,
+    /// The program writes it in order to read it back. It is judged through the other outputs.
+    State,
 }
 
 /// A property of one group, producer, caller or server.
@@ -467,6 +473,7 @@ impl fmt::Display for Delivery {
             Delivery::BestEffort => "best effort",
             Delivery::NotJudged => "not judged",
             Delivery::Diverted => "diverted",
+            Delivery::State => "state",
         })
     }
 }

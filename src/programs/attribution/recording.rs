@@ -39,6 +39,8 @@ pub(crate) enum Fact {
     Started,
     Fault,
     RoundEnded,
+    /// The program has read from this output.
+    ReadBack(Arc<str>),
 }
 
 impl Observation {
@@ -56,6 +58,7 @@ impl Observation {
             EventKind::Program(ProgramEvent::Waived { record, with: Some(irregularity) }) => {
                 Fact::Irregular(record.clone(), *irregularity)
             }
+            EventKind::Program(ProgramEvent::ReadBack { output }) => Fact::ReadBack(output.clone()),
             EventKind::Program(action) if action.accepts() => Fact::Accepted(match action {
                 ProgramEvent::Responded { request, .. } => Some(*request),
                 _ => None,

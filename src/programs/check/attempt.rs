@@ -178,12 +178,22 @@ impl Attempt {
         plan
     }
 
-    /// Returns the results of the rounds that the trial got to, and at least one.
+    /// Returns the results of the rounds that the trial got to: at least one, unless the deadline has passed.
     pub fn run(&self, is_hurried: bool) -> Vec<Tried> {
-        let run = |attempt: &Attempt| run_observed(&Arc::new(attempt.plan(is_hurried)), self.seed);
+        let run = |attempt: &Attempt| {
+            run_observed(
+                &Arc::new(attempt.plan(is_hurried)),
+                self.seed,
+                self.stage.deadline.clone(),
+            )
+        };
         let (trial, observations) = run(self);
         // A topic that the program needs only after a fault, as for dead letters, exists in production.
-        match self.stage.with_topics(&trial, &observations.unknown_topics) {
+        let stage = self.stage.with_topics(&trial, &observations.unknown_topics);
+        if stage.is_some() && self.stage.deadline.has_passed() {
+            return Vec::new();
+        }
+        match stage {
             Some(stage) => {
                 let attempt = Attempt { stage: Arc::new(stage), ..self.clone() };
                 attempt.divide(&run(&attempt).0)
@@ -282,7 +292,9 @@ impl Attempt {
     fn tolerated(&self) -> Option<Symptom> {
         let first = self.round().faults.first()?;
         match first.fault {
-            Fault::Malformed => Some(Symptom::Blocked),
+            Fault::Malformed | Fault::Unusual => Some(Symptom::Blocked),
+            Fault::Rewind => Some(Symptom::AfterRewind),
+            Fault::RecreateTopic => Some(Symptom::AfterRecreation),
             // Tombstones are what a compacted topic is for.
             Fault::Tombstone if self.stage.is_compacted(&first.point.kind.what) => None,
             Fault::Tombstone | Fault::MissingKey => Some(Symptom::BlockedByNull),

@@ -21,6 +21,8 @@ pub enum Semantics {
     ExactlyOnce,
     /// The records of each key stay in order.
     Ordered,
+    /// What is required also holds after an operator has recreated a topic or rewound the group.
+    SurvivesOperators,
 }
 
 /// A property of one group, producer, caller or server.
@@ -118,6 +120,7 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
                 Duplicate => required.contains(&Semantics::ExactlyOnce),
                 Reorder => required.contains(&Semantics::Ordered),
                 Blocked | BlockedByNull => skips_malformed,
+                AfterRecreation | AfterRewind => required.contains(&Semantics::SurvivesOperators),
                 Loss | WrongValue | Stall | Hang | Unmet => true,
                 BlockedByRejection | Uncommitted | RepeatedInput => false,
             },
@@ -130,6 +133,11 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
             add(name, &[(BlockedByNull, LagDrains), (Uncommitted, LagDrains)]);
             if required.contains(&Semantics::ExactlyOnce) {
                 add(name, &[(RepeatedInput, EffectAtMostOnce)]);
+            }
+            if group.is_program() {
+                let is_exact = required.contains(&Semantics::ExactlyOnce);
+                let of_rewind = if is_exact { EffectExactlyOnce } else { EffectAtLeastOnce };
+                add(name, &[(AfterRecreation, EffectAtLeastOnce), (AfterRewind, of_rewind)]);
             }
         }
         if group.is_program() {
@@ -288,6 +296,14 @@ impl Claim {
             (Symptom::BlockedByRejection, _) => {
                 ("stops at a rejected request", "gets past a rejected request")
             }
+            (Symptom::AfterRecreation, _) => {
+                ("loses work after its topic is recreated", "goes on after its topic is recreated")
+            }
+            (
+                Symptom::AfterRewind,
+                Expectation::Guarantee { guarantee: Guarantee::EffectExactlyOnce, .. },
+            ) => ("repeats or loses work after a rewind", "does its work once despite a rewind"),
+            (Symptom::AfterRewind, _) => ("loses work after a rewind", "goes on after a rewind"),
             (Symptom::Hang, _) => ("stalls in one process", "keeps every process working"),
             (Symptom::Uncommitted, _) => ("never commits some offsets", "commits its offsets"),
             (Symptom::RepeatedInput, _) => {
@@ -375,6 +391,6 @@ impl Claim {
         matches!(
             self.symptom,
             BlockedByNull | BlockedByRejection | Hang | Uncommitted | RepeatedInput
-        )
+        ) || (matches!(self.symptom, AfterRecreation | AfterRewind) && !self.is_required)
     }
 }

@@ -55,14 +55,33 @@ pub(crate) fn in_rounds(
     Ok(stage)
 }
 
-/// True if full serial runs give the contracts that a stage has from brief ones.
-pub(crate) fn is_confirmed(stage: &Stage, options: &Options) -> bool {
-    paced(&stage.plan, Serial::Full).is_ok_and(|plan| {
-        let full = Stage::new(&plan, options);
-        let contracts = |stage: &Stage| {
-            Vec::from_iter(stage.setup.contracts.values().map(|setup| setup.contract.clone()))
+/// Says what full serial runs show that the brief ones of a stage do not; `None` if they give the same contracts.
+pub(crate) fn difference_of_full_runs(stage: &Stage, options: &Options) -> Option<String> {
+    let full = match paced(&stage.plan, Serial::Full) {
+        Ok(plan) => Stage::new(&plan, options),
+        Err(why) => return Some(why.to_owned()),
+    };
+    let mut contracts = full.setup.contracts.iter();
+    let difference = contracts.find_map(|(name, setup)| {
+        let brief = &stage.setup.contracts.get(name)?.contract;
+        if let Some(problem) = &setup.problem {
+            return Some(format!("{name} cannot be judged, because {problem}"));
+        }
+        let [old, new] =
+            [brief, &setup.contract].map(|own| toml::to_string(own).unwrap_or_default());
+        let first_absent = |text: &str, other: &str| {
+            text.lines().find(|line| other.lines().all(|own| own != *line)).map(str::to_owned)
         };
-        full.is_general() && contracts(&full) == contracts(stage)
+        (*brief != setup.contract).then(|| {
+            match (first_absent(&new, &old), first_absent(&old, &new)) {
+                (Some(line), _) => format!("the contract of {name} gets `{line}`"),
+                (_, Some(line)) => format!("the contract of {name} loses `{line}`"),
+                _ => format!("the contract of {name} gets another number of outputs"),
+            }
+        })
+    });
+    difference.or_else(|| {
+        (!full.is_general()).then(|| "what a record owes depends on its number".to_owned())
     })
 }
 

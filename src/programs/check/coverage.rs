@@ -40,7 +40,7 @@ impl Coverage {
         }
         if stage.plan.run.paced && stage.has_totals() {
             let records = crate::stage::RECORDS;
-            self.gaps.push(format!("aborted records, and a backlog of more than {records} (a total is not known for those)"));
+            self.gaps.push(format!("aborted and unusual records, a rewind, and a backlog of more than {records} (a total is not known for those)"));
         }
         if stage.is_stateful() {
             self.gaps.push(

@@ -5,7 +5,7 @@ use std::{fmt, time::Duration};
 use retrial_host::keys_and_partitions;
 use retrial_plan::{
     Action, ChaosFault as Basic, End, EventName, GIVES_UP_WITHIN, Irregularity, Link, Links,
-    NodeRef, Party, ServiceKind, Span, SpanRange, Step, Trigger, Victim,
+    NodeRef, Party, SeekTo, ServiceKind, Span, SpanRange, Step, TopicPlan, Trigger, Victim,
 };
 
 use crate::points::Point;
@@ -16,6 +16,10 @@ use crate::stage::{RECORDS, RESTART, Stage};
 const INTO_OUTAGE: Span = Span::from_millis(7_000);
 /// It outlasts `log.cleaner.backoff.ms`.
 const COMPACTION: Span = Span::from_millis(25_000);
+
+/// The time within which a program has exited after SIGTERM, or has been killed, and within which an operator acts.
+const STOPS_WITHIN: Duration = Duration::from_secs(35);
+const OPERATION: Duration = Duration::from_secs(10);
 
 /// The records of each source in a handover: ten stories, so that some are in the partitions that move.
 pub(crate) const HANDED_OVER: u64 = 30;
@@ -160,6 +164,7 @@ impl Site<'_> {
         };
         Some(match fault {
             Fault::Malformed => send(Basic::Malformed),
+            Fault::Unusual if plan.has_programs() && !stage.has_totals() => send(Basic::Unusual),
             Fault::Tombstone => send(Basic::Tombstone),
             Fault::LargeRecord => send(Basic::LargeRecord),
             Fault::Duplicate if plan.has_programs() && !stage.is_stateful() => {
@@ -215,8 +220,30 @@ impl Site<'_> {
             {
                 self.on(Basic::AddPartitions, Victim::topic(plan, topic)?, self.lasts)
             }
+            // A replay changes every total, and one rewind covers all topics of a group.
+            Fault::Rewind if !stage.has_totals() && group.topics.first()? == topic => {
+                let group = self.point.kind.actor.clone();
+                self.while_stopped(vec![Action::ResetOffsets { group, to: SeekTo::Beginning }])
+            }
+            Fault::RecreateTopic => self.while_stopped(recreation(topic, &plan.topics[topic])),
             _ => return None,
         })
+    }
+
+    /// Stops the members, waits until their group is empty, lets an operator act, and restarts them.
+    fn while_stopped(&self, actions: Vec<Action>) -> Vec<Step> {
+        let (stage, group) = (self.stage, &self.point.kind.actor);
+        let at = |position: usize| Span(STOPS_WITHIN + stage.session + OPERATION * position as u32);
+        let members = &stage.plan.groups[group].members;
+        let running = members.iter().take(if stage.works_alone(group) { 1 } else { members.len() });
+        let down = at(actions.len());
+        let stops = running.enumerate().flat_map(|(index, member)| {
+            self.then(index, Basic::Stop, named(member), Span::default(), down)
+        });
+        let actions = actions.into_iter().enumerate();
+        let actions =
+            actions.map(|(position, action)| step(None, self.after(at(position)), action));
+        self.first(Action::Note).into_iter().chain(stops).chain(actions).collect()
     }
 
     fn process(&self, fault: Fault) -> Option<Vec<Step>> {
@@ -224,12 +251,12 @@ impl Site<'_> {
         let has_other =
             plan.groups.get(&self.point.kind.actor).is_some_and(|it| it.members.len() > 1);
         let other = || has_other.then(|| self.party(Party::OtherMember));
+        let outage = |lasts| match self.peer() {
+            Some(peer) => Some(self.at(Basic::Crash, peer, lasts)),
+            None => self.offline(self.output()?, 1, lasts),
+        };
         let in_outage = |kind, node, lasts: Length| {
-            let outage = match self.peer() {
-                Some(peer) => self.at(Basic::Crash, peer, lasts.time()?),
-                None => self.offline(self.output()?, 1, lasts.time()?)?,
-            };
-            Some([outage, self.then(0, kind, node, INTO_OUTAGE, RESTART)].concat())
+            Some([outage(lasts.time()?)?, self.then(0, kind, node, INTO_OUTAGE, RESTART)].concat())
         };
         Some(match fault {
             Fault::Kill | Fault::FirstKill => {
@@ -281,6 +308,17 @@ impl Site<'_> {
             Fault::KillInOutage => in_outage(Basic::Crash, own, Length::Seconds)?,
             Fault::TerminateInOutage => in_outage(Basic::Stop, own, Length::Timeouts)?,
             Fault::RebalanceInOutage => in_outage(Basic::Stop, other()?, Length::Timeouts)?,
+            // The member that works takes over the other's partitions, loses them, and has them again when the outage ends.
+            Fault::HandoverInOutage => {
+                let (other, turn) = (other()?, self.stage.session + SETTLES_WITHIN);
+                let second = INTO_OUTAGE.0 + turn + 2 * SETTLES_WITHIN;
+                [
+                    outage(Span(second + turn))?,
+                    self.then(0, Basic::Stop, other.clone(), INTO_OUTAGE, Span(turn)),
+                    self.then(1, Basic::Stop, other, Span(second), Span(turn + SETTLES_WITHIN)),
+                ]
+                .concat()
+            }
             _ => return None,
         })
     }
@@ -555,6 +593,20 @@ impl Site<'_> {
             lasts,
         )
     }
+}
+
+/// Returns the actions that delete a topic and create it as it was.
+fn recreation(name: &str, plan: &TopicPlan) -> Vec<Action> {
+    let (topic, config) = (name.to_owned(), plan.config.clone());
+    let (partitions, replication_factor) = (plan.partitions, Some(plan.replication_factor));
+    let mut actions = vec![
+        Action::DeleteTopic { topic: topic.clone() },
+        Action::CreateTopic { topic: topic.clone(), partitions, replication_factor },
+    ];
+    if !config.is_empty() {
+        actions.push(Action::AlterConfig { topic, config, replace: false });
+    }
+    actions
 }
 
 fn named(machine: &str) -> NodeRef {

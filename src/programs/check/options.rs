@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use retrial_host::Deadline;
 use retrial_plan::{Level, ProducerPlan};
 use retrial_scenario::Acceptance;
 use retrial_search::Shard;
@@ -31,6 +32,8 @@ pub struct Options {
     pub shard: Shard,
     /// The number of trials that run in parallel.
     pub threads: usize,
+    /// Once it has passed, the search reports the rounds that have ended, and nothing further.
+    pub deadline: Deadline,
 }
 
 impl Options {
@@ -57,7 +60,7 @@ impl FromStr for Requirement {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const ALLOWED: &str = "expected at-least-once, exactly-once, ordered, \
-            skips-malformed[=TEXT], or an output with best-effort, at-least-once or exactly-once, \
+            survives-operators, skips-malformed[=TEXT], or an output with best-effort, at-least-once or exactly-once, \
             as in 'table audit=best-effort'";
         let mut parsed = Requirement { text: text.to_owned(), ..Requirement::default() };
         let mut rest = text;
@@ -67,6 +70,7 @@ impl FromStr for Requirement {
                 "at-least-once" => parsed.semantics.push(Semantics::AtLeastOnce),
                 "exactly-once" => parsed.semantics.push(Semantics::ExactlyOnce),
                 "ordered" => parsed.semantics.push(Semantics::Ordered),
+                "survives-operators" => parsed.semantics.push(Semantics::SurvivesOperators),
                 "skips-malformed" => {
                     parsed.malformed = Some(ProducerPlan::MALFORMED_VALUE.to_owned())
                 }

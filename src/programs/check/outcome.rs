@@ -485,10 +485,13 @@ impl Outcome {
         };
         // Only one shard sends the malformed record, and a trial with a fixed end is never quiescent.
         let is_elsewhere = |symptom| {
-            matches!(symptom, Symptom::Hang | Symptom::BlockedByNull)
-                || (symptom == Symptom::Blocked
-                    && (self.of_other_shards.contains(&Fault::Malformed)
-                        || !self.options.allows(Fault::Malformed)))
+            let fault = match symptom {
+                Symptom::Blocked => Fault::Malformed,
+                Symptom::AfterRecreation => Fault::RecreateTopic,
+                Symptom::AfterRewind => Fault::Rewind,
+                _ => return matches!(symptom, Symptom::Hang | Symptom::BlockedByNull),
+            };
+            self.of_other_shards.contains(&fault) || !self.options.allows(fault)
         };
         let mut required = self
             .tallies

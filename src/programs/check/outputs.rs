@@ -13,6 +13,7 @@ use crate::options::Options;
 /// Why an output has no claim of its own. Of several for one output, the last counts.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Remark {
+    State,
     BestEffort(String),
     /// Its waiver is proposed.
     Asked(String),
@@ -61,9 +62,15 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
         let is_judged = output.effects.iter().any(|it| !it.is_partial)
             || (output.record.is_some() && plan.producers.contains_key(&of));
         let waiver = contract.and_then(|it| it.contract.waiver(name));
+        // The contract of a caller has the state of its relays.
+        let state = setup
+            .contracts
+            .values()
+            .find_map(|own| own.contract.waiver(name).and(own.contract.state_pattern(name)));
         let remark = match (standing, waiver.or(hint(output))) {
             _ if is_judged || matches!(output.change, Change::Rejected(_)) => continue,
             (Some(Standing::Judged { .. }), _) => continue,
+            _ if state.is_some() => Remark::State,
             (Some(Standing::BestEffort(why)), _) => Remark::BestEffort(why.clone()),
             (Some(Standing::Asked(why)), _) => Remark::Asked(why.clone()),
             (Some(Standing::NotJudged(why)), _) => Remark::NotJudged(why.clone()),
@@ -74,7 +81,7 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
             _ => Remark::NotJudged("only declared effects are".into()),
         };
         if all.len() < MAX_REMARKS {
-            all.entry((of, name.to_owned())).or_insert(remark);
+            all.entry((of, state.map_or(name, String::as_str).to_owned())).or_insert(remark);
         }
     }
     all

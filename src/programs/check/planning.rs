@@ -82,7 +82,10 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
             Fault::Backlog if !has_extras() => Load::Whole,
             _ if it.point == Point::early_commit(&it.point.kind.actor) => Load::Steady,
             // A partition takes a moment to go offline, and a burst would be over by then.
-            Fault::KillInOutage | Fault::TerminateInOutage | Fault::RebalanceInOutage
+            Fault::KillInOutage
+            | Fault::TerminateInOutage
+            | Fault::RebalanceInOutage
+            | Fault::HandoverInOutage
                 if it.point.fits(Aim::Send) =>
             {
                 Load::Steady
@@ -152,7 +155,8 @@ fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     if !stage.has_stories() || stage.plan.has_event_time() {
         return Vec::new();
     }
-    let mut seen = SortedSet::from_iter([Fault::FirstKill, Fault::Handover]);
+    let mut seen =
+        SortedSet::from_iter([Fault::FirstKill, Fault::Handover, Fault::HandoverInOutage]);
     let brief =
         rounds.iter().filter(|round| round.setting() == Setting::Regular && !round.is_long());
     let faults =

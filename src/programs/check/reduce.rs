@@ -61,7 +61,7 @@ impl Reduction<'_> {
             ..attempt.clone()
         };
         let (least, enough, most) =
-            if self.is_required { (SEEDS, 2, MAX_SEEDS) } else { (1, 1, MAX_SEEDS_IF_ALLOWED) };
+            if self.measures_rate() { (SEEDS, 2, MAX_SEEDS) } else { (1, 1, MAX_SEEDS_IF_ALLOWED) };
         let (mut rate, mut example) = (Rate::default(), None);
         // A warm-up depends on the rounds that were to follow it, for example in its number of members.
         let is_alone =
@@ -98,7 +98,7 @@ impl Reduction<'_> {
     /// Leaves out each fault of an example in turn, and blames those without which the violation goes away. In a trial with
     /// many, it does so only in the round that had the record.
     fn fewest_faults(&self, mut best: Finding) -> Finding {
-        if !self.is_required && is_like_reference(&best.attempt) {
+        if !self.measures_rate() && is_like_reference(&best.attempt) {
             return best;
         }
         let (faults, Origin { round, age }) = (best.attempt.injections().count(), best.origin);
@@ -120,10 +120,15 @@ impl Reduction<'_> {
         if left < faults { self.with_rate(best) } else { best }
     }
 
+    /// With `--fail-fast`, the first seed that shows a finding suffices.
+    fn measures_rate(&self) -> bool {
+        self.is_required && !self.outcome.options.fails_fast
+    }
+
     /// Measures the failure rate of an example, unless its trial is long.
     fn with_rate(&self, example: Finding) -> Finding {
         let is_small = example.attempt.injections().count() <= MAX_BLAMED;
-        let trials = if self.is_required && is_small { SEEDS } else { 1 };
+        let trials = if self.measures_rate() && is_small { SEEDS } else { 1 };
         let others = (1..trials).filter_map(|index| {
             let seed = example.attempt.seed.wrapping_add(index);
             self.repeat(&Attempt { seed, ..example.attempt.clone() }, true)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_history::{Deviation, ProgramEvent, Standing, TrialEvent};
-use retrial_host::run_observed;
+use retrial_host::{Deadline, run_observed};
 use retrial_model::machine_of;
 use retrial_plan::{EventName, Plan};
 use retrial_search::Find;
@@ -115,7 +115,8 @@ impl Reference {
         stage.require_no_breach()?;
         let rounds: Vec<_> = loads.iter().map(|&load| Round { faults: Vec::new(), load }).collect();
         let seed = stage.plan.run.seed;
-        let (trial, observations) = run_observed(&Arc::new(plan_of(&stage, &rounds, false)), seed);
+        let (trial, observations) =
+            run_observed(&Arc::new(plan_of(&stage, &rounds, false)), seed, Deadline::default());
         let unfinished = || {
             CheckError::Unfinished(Find::of_end(&trial).expect("the trial did not finish").into())
         };
@@ -249,7 +250,7 @@ fn outlasts_further_input(attempt: &Attempt, warm_up: &Trial) -> bool {
         Vec::from_iter(records.map(|record| (record.partition.clone(), record.offset)))
     };
     let plan = continued_warm_up(&attempt.stage, &attempt.rounds);
-    let (continued, _) = run_observed(&Arc::new(plan), attempt.seed);
+    let (continued, _) = run_observed(&Arc::new(plan), attempt.seed, Deadline::default());
     let (before, after) = (missing(warm_up), missing(&continued));
     // The last of the further records may wait in their turn.
     let has_moved_on = !before.is_empty()

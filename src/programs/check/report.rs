@@ -218,6 +218,10 @@ impl Outcome {
         let others = self.remarks.iter().map(|((of, name), remark)| {
             let (verdict, note) = match remark {
                 Remark::BestEffort(why) => (Delivery::BestEffort, why.clone()),
+                Remark::State => (
+                    Delivery::State,
+                    "the program reads it back, so it is judged through the other outputs".into(),
+                ),
                 Remark::NotJudged(why) => (Delivery::NotJudged, why.clone()),
                 Remark::Diverted(why) => (Delivery::Diverted, why.clone()),
                 Remark::Asked(why) => {

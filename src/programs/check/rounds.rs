@@ -46,6 +46,8 @@ pub(crate) enum Setting {
     Irregular,
     /// Its input topics change, or have gaps.
     Gaps,
+    /// An operator breaks what programs usually rely on. That must not affect the verdicts of other rounds.
+    Operator,
 }
 
 impl Round {
@@ -75,7 +77,7 @@ impl Round {
     }
 
     pub fn is_long(&self) -> bool {
-        self.faults.iter().any(|it| it.length.is_long())
+        self.faults.iter().any(|it| it.length.is_long() || it.fault == Fault::HandoverInOutage)
     }
 
     pub fn setting(&self) -> Setting {
@@ -84,6 +86,7 @@ impl Round {
             Some(
                 Fault::Transactions | Fault::Compaction | Fault::Retention | Fault::AddPartitions,
             ) => Setting::Gaps,
+            Some(Fault::Rewind | Fault::RecreateTopic) => Setting::Operator,
             Some(it) if it == Fault::Reject || it.entry().dimension == Dimension::Input => {
                 Setting::Irregular
             }
@@ -110,6 +113,9 @@ impl Round {
                     | BulkItem
                     | Reject
                     | Malformed
+                    | Unusual
+                    | Rewind
+                    | RecreateTopic
                     | Duplicate
                     | LargeRecord
                     | HotKey
@@ -138,14 +144,19 @@ impl Round {
     /// True if it changes the trial for good.
     fn is_last(&self) -> bool {
         self.load == Load::Whole
-            || matches!(self.fault(), Some(Fault::Reject | Fault::AddPartitions))
+            || matches!(
+                self.fault(),
+                Some(Fault::Reject | Fault::AddPartitions | Fault::RecreateTopic)
+            )
     }
 
     /// Returns the records of each source, and the longest interval between them in milliseconds.
     fn input(&self, stage: &Stage) -> Vec<(u64, u64)> {
         match self.load {
             // It could be deleted too. The fresh input follows anyway.
-            _ if self.fault() == Some(Fault::Retention) => Vec::new(),
+            _ if self.fault() == Some(Fault::Retention) || self.setting() == Setting::Operator => {
+                Vec::new()
+            }
             // Its steps send the input.
             _ if self.fault() == Some(Fault::Handover) => Vec::new(),
             Load::Burst => vec![(stage.burst(), 0), (STRAGGLERS, 1_000)],
@@ -372,6 +383,7 @@ pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan
     let is_slow = has(Fault::AddPartitions)
         || rounds.iter().flat_map(|it| &it.faults).any(|it| it.length == Length::Patience);
     if is_hurried && !has(Fault::AddPartitions) {
+        plan.run.ignores_sleeps = true;
         plan.run.idle_timeout =
             Some(Span(plan.idle_timeout().min(HURRIED_TIMEOUT + stage.session)));
     } else if is_slow {

@@ -13,7 +13,7 @@ use retrial_types::SortedSet;
 
 use crate::accept::has_new_failure;
 use crate::attempt::{Attempt, Tried};
-use crate::contracts::is_confirmed;
+use crate::contracts::difference_of_full_runs;
 use crate::error::CheckError;
 use crate::ledger::{Batch, Ledger};
 use crate::options::Options;
@@ -36,8 +36,8 @@ const BY_BRIEF_RUNS: &str = "Only the contract from the brief serial runs has sh
 pub enum Progress<'p> {
     /// It has these results so far. Their order depends on the threads, and their findings may not be reduced yet.
     Results(&'p Outcome),
-    /// It begins again with longer serial runs, by which it first judges the trials of those findings.
-    Restarting,
+    /// It begins again with longer serial runs, by which it first judges the trials of those findings. They differ in this way.
+    Restarting(&'p str),
     /// It does this, which takes about this many trials of one member without faults.
     Doing(&'static str, u32),
     /// It has run this many of the rounds that are planned so far.
@@ -69,17 +69,20 @@ pub fn check(
         }
         None => outcome.unconfirmed.as_ref(),
     };
-    let Some(stage) = doubted.filter(|stage| stage.has_brief_serial_runs()) else {
+    let Some(stage) =
+        doubted.filter(|stage| stage.has_brief_serial_runs() && !options.deadline.has_passed())
+    else {
         return Ok(outcome);
     };
     if progress(Progress::Doing("making longer serial runs, to confirm the contract", 4)).is_break()
     {
         return Ok(outcome);
-    } else if is_confirmed(stage, options) {
+    }
+    let Some(difference) = difference_of_full_runs(stage, options) else {
         outcome.unconfirmed = None;
         return Ok(outcome);
-    }
-    let _ = progress(Progress::Restarting);
+    };
+    let _ = progress(Progress::Restarting(&difference));
     let earlier = outcome.findings.iter().map(|finding| (outcome.stable_title(finding), finding));
     search(plan, options, Serial::Full, &Vec::from_iter(earlier), &mut progress)
 }
@@ -137,7 +140,8 @@ fn search(
         let why = obstacle.map(|obstacle| format!(" ({obstacle})")).unwrap_or_default();
         let gap = search.has_ended.then(|| format!("anything after the search was stopped{why}"));
         outcome.coverage.gaps.extend(gap);
-        (outcome.is_cut_short, outcome.is_unfinished) = (search.has_ended, false);
+        outcome.is_cut_short = search.has_ended;
+        outcome.is_unfinished = search.has_ended && options.deadline.has_passed();
     });
     search.at_random(&tried);
     search.reduce();
@@ -292,8 +296,11 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         let mut reduced = SortedSet::new();
         loop {
             let outcome = self.ledger.lock().outcome();
+            // Whoever fails fast waits for that one finding.
+            let is_hurried = self.options.fails_fast && self.has_failed();
             let new = outcome.findings.iter().enumerate().filter(|(_, finding)| {
                 reduced.insert((finding.claim, finding.accepted, outcome.stable_title(finding)))
+                    && (!is_hurried || outcome.is_required(finding))
             });
             let new = Vec::from_iter(new);
             if new.is_empty() {
@@ -311,7 +318,10 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
                 let finding = reduce(finding, &outcome, |attempt, is_hurried| {
                     self.trial(job, attempt, is_hurried.then_some(&known), |_| true)
                 });
-                self.update(|ledger| ledger.closed.findings[job] = finding);
+                // A trial that was cut short proves nothing about a fault.
+                if !self.options.deadline.has_passed() {
+                    self.update(|ledger| ledger.closed.findings[job] = finding);
+                }
             };
             sweep(&new, self.options.threads, run, |_, ()| {});
             self.ledger.lock().close();
@@ -340,7 +350,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         {
             *done += more;
         }
-        report(*progress)
+        if self.options.deadline.has_passed() { ControlFlow::Break(()) } else { report(*progress) }
     }
 
     /// Changes the ledger, and reports the results so far.
@@ -362,10 +372,13 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         known: Option<&[Failure]>,
         is_incidental: impl Fn(&Tried) -> bool,
     ) -> Vec<Tried> {
-        let mut rounds = attempt.run(known.is_some());
+        let has_time = || !self.options.deadline.has_passed();
+        let mut rounds = if has_time() { attempt.run(known.is_some()) } else { Vec::new() };
         let unsettled = rounds.iter().filter(|tried| tried.is_unsettled).flat_map(Tried::failures);
         let new = unsettled.filter(|failure| {
-            known.is_some_and(|known| !known.contains(failure) && !self.confirmed.contains(failure))
+            known.is_some_and(|known| {
+                has_time() && !known.contains(failure) && !self.confirmed.contains(failure)
+            })
         });
         let claims = &attempt.stage.claims;
         let titles =
@@ -378,11 +391,18 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             });
             rounds = attempt.run(false);
         }
+        // No file could repeat a round that the deadline has cut short.
+        let cut_short = rounds.pop_if(|last| last.is_unsettled && !has_time());
+        let violated = cut_short.iter().flat_map(Tried::failures);
+        let titles =
+            violated.filter_map(|(claim, anomaly)| Some(claims[claim].title(Some(&anomaly?))));
         self.update(|ledger| {
             let marked =
                 |tried: Tried| if is_incidental(&tried) { tried.incidental() } else { tried };
             ledger.record(job, rounds.iter().cloned().map(marked));
-            ledger.suspected.remove(&job);
+            let suspected = ledger.suspected.entry(job).or_default();
+            suspected.retain(|_| !has_time());
+            suspected.extend(titles);
         });
         rounds
     }
@@ -424,7 +444,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         let is_hurried = self.is_slow_to_settle
             || !known.is_empty()
             || !self.confirmed.is_empty()
-            || rest[0].setting() == Setting::Irregular;
+            || matches!(rest[0].setting(), Setting::Irregular | Setting::Operator);
         let is_past = |tried: &Tried| batch == Batch::AimedPairs && tried.round() != pack.round();
         let tried = self.trial(job, &attempt, is_hurried.then_some(&known), is_past);
         let has_failed = tried.iter().any(|tried| has_new_failure(tried, &self.options.accepted));

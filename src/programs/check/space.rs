@@ -182,8 +182,10 @@ space! {
     KillInOutage "kill-in-outage" Process Burst "SIGKILL during an outage" { Own: Peer Send }
     TerminateInOutage "terminate-in-outage" Process Burst "SIGTERM during an outage" { Own: Peer Send }
     RebalanceInOutage "rebalance-in-outage" Process Burst "a rebalance during an outage" { Own: Peer Send }
+    HandoverInOutage "handover-in-outage" Process Burst "partitions that leave a member and return during an outage" { Own: Peer Send }
     Pause "pause" Process Burst "a pause" { Session: Work CommitRequest Transaction, PollInterval: Work }
     Malformed "malformed" Input Burst "a malformed record" { Own: Topic }
+    Unusual "unusual" Input Burst "an unusual record" { Own: Topic }
     Duplicate "duplicate" Input Burst "a duplicate record" { Own: Topic }
     LargeRecord "large-record" Input Burst "a large record" { Own: Topic }
     HotKey "hot-key" Input Burst "a hot key" { Own: Topic }
@@ -220,6 +222,8 @@ space! {
     Compaction "compaction" Input Burst "compaction" { Own: Topic }
     Retention "retention" Input Burst "retention that passes the committed offsets" { Own: Topic }
     AddPartitions "add-partitions" Input Burst "added partitions" { Own: Topic }
+    Rewind "rewind" Input Burst "an operator who resets the group's offsets to the beginning" { Own: Topic }
+    RecreateTopic "recreate-topic" Input Burst "an operator who recreates the topic" { Own: Topic }
 }
 
 impl Fault {

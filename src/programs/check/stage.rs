@@ -1,9 +1,9 @@
 //! The plan from which all trials of a check are made, and how its input can be sent.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use retrial_history::{Setup, Standing};
-use retrial_host::{TRAINING_RECORDS, keys_and_partitions, setup_of};
+use retrial_host::{Deadline, TRAINING_RECORDS, keys_and_partitions, setup_of};
 use retrial_plan::{
     End, Expectation, Guarantee, Occasion, Plan, Span, Start, TextTemplate, TopicPlan,
 };
@@ -13,6 +13,7 @@ use retrial_verdicts::Trial;
 
 use crate::claims::{Claim, Symptom, claims, for_each_output, is_under_test, relax_hops};
 use crate::error::CheckError;
+use crate::locate::has_sources;
 use crate::options::Options;
 use crate::outputs::is_internal;
 
@@ -66,6 +67,9 @@ pub(crate) struct Stage {
     pub starts_all_members: bool,
     /// True if the scenario has an `[[accept]]`.
     pub accepts_findings: bool,
+    /// False if the programs' directory has no source file, so that their user can only change settings.
+    pub has_own_code: bool,
+    pub deadline: Deadline,
 }
 
 impl Stage {
@@ -80,6 +84,8 @@ impl Stage {
         let pass = pass(plan);
         let (plan, malformed) = (base_plan(plan, &claims), options.malformed.clone());
         Stage {
+            has_own_code: !plan.has_programs() || has_sources(Path::new(&plan.folder)),
+            deadline: options.deadline.clone(),
             plan,
             claims,
             setup,

@@ -169,7 +169,7 @@ impl Screen {
                     Delivery::ExactlyOnce | Delivery::AtLeastOnce => Tone::Good,
                     Delivery::Lost | Delivery::LostAndDuplicated => Tone::Bad,
                     Delivery::Unknown | Delivery::NotJudged => Tone::Warning,
-                    Delivery::BestEffort | Delivery::Diverted => Tone::Dim,
+                    Delivery::BestEffort | Delivery::Diverted | Delivery::State => Tone::Dim,
                 };
                 let head = format!("{name}: {verdict}");
                 let notes = (!notes.is_empty()).then(|| format!(" ({})", notes.join("; ")));

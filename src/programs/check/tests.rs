@@ -72,6 +72,7 @@ fn options() -> Options {
         fails_fast: false,
         shard,
         threads: 2,
+        deadline: Default::default(),
     }
 }
 

@@ -8,7 +8,7 @@ use std::{cell::OnceCell, time::Duration};
 use retrial_history::{Deviation, EventId, PROGRAM_FAILED, Question};
 use retrial_model::Model;
 use retrial_plan::Expectation;
-use retrial_report::advice;
+use retrial_report::{advice, advice_for_operator};
 use retrial_search::Find;
 use retrial_types::SortedMap;
 use retrial_verdicts::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
@@ -89,6 +89,8 @@ impl<'t> RoundVerdicts<'_, 't> {
                 self.is_last && applies() && is_done && !self.is_stalled(of)
             }
             _ if !is_own => false,
+            AfterRecreation | AfterRewind => applies(),
+            _ if self.operation().is_some() && !is_earlier => false,
             Loss | WrongValue if is_unexpected => true,
             Loss | WrongValue => {
                 applies() && !self.waits(of, violation) && self.ambiguity(of, violation).is_none()
@@ -105,6 +107,8 @@ impl<'t> RoundVerdicts<'_, 't> {
     fn applies(&self, claim: &Claim) -> bool {
         let (plan, blocked) = (&self.trial.plan, self.blocked());
         match claim.symptom {
+            AfterRecreation | AfterRewind => self.operation() == Some(claim.symptom),
+            _ if self.operation().is_some() => false,
             Stall | Blocked | BlockedByNull | BlockedByRejection => {
                 claim.symptom == blocked.unwrap_or(Stall)
             }
@@ -143,7 +147,10 @@ impl<'t> RoundVerdicts<'_, 't> {
             let kind = (violation.cause, origin.round);
             kinds.entry(kind).or_insert_with(|| Sighting {
                 find: Find::of_violation(self.trial, *guarantee, of, violation),
-                advice: advice(self.trial, violation),
+                advice: match self.stage.has_own_code {
+                    true => advice(self.trial, violation),
+                    false => advice_for_operator(self.trial, violation),
+                },
                 origin,
             });
         }
@@ -318,7 +325,12 @@ impl<'t> RoundVerdicts<'_, 't> {
 
     /// Returns what a stall is called, if the round has a record at which a program may stop on purpose.
     fn blocked(&self) -> Option<Symptom> {
-        self.tolerated.filter(|symptom| *symptom != RepeatedInput)
+        self.tolerated.filter(|own| matches!(own, Blocked | BlockedByNull | BlockedByRejection))
+    }
+
+    /// Returns what every violation is called, if an operator has acted in this round.
+    fn operation(&self) -> Option<Symptom> {
+        self.tolerated.filter(|symptom| matches!(symptom, AfterRecreation | AfterRewind))
     }
 
     fn is_unexpected(&self, violation: &Violation) -> bool {

@@ -76,6 +76,8 @@ pub(crate) fn is_undeclared(plan: &Plan, to: &Address) -> bool {
     plan.run.discovery.as_ref().is_some_and(|it| !it.refuses(&to.host, to.port))
         && service.or(plan.servers.get(&to.host).map(|it| it.port())) != Some(to.port)
         && !bootstrap(plan).contains(to)
+        // The members of a group may call each other.
+        && plan.programs_at(&to.host).iter().all(|machine| plan.group_of(machine).is_none())
 }
 
 /// Returns what in the plan can serve a client of this protocol.

@@ -47,9 +47,10 @@ pub use retrial_apache::Release;
 pub use retrial_kernel::allow_unconfined;
 pub use retrial_processes::check_host;
 pub use retrial_sinks::find_migrations;
+pub use retrial_wire::CreatedTopic;
 pub use runner::{
-    TRAINING_RECORDS, install, keys_and_partitions, run_discovery, run_inspected, run_observed,
-    setup_of,
+    Deadline, TRAINING_RECORDS, install, keys_and_partitions, run_discovery, run_inspected,
+    run_observed, setup_of, simulated_time,
 };
 pub use servers::Servers;
 pub use set::Programs;

@@ -94,6 +94,18 @@ fn aliases(plan: &Plan, brokers: &[Address]) -> Vec<(Address, Address)> {
     names.zip(brokers.iter().cycle().cloned()).chain(services).chain(others).collect()
 }
 
+/// Returns the argument of [`Wire::expect_tables`].
+fn tables(plan: &Plan) -> SortedMap<String, bool> {
+    let simulated = plan.producers.values().filter(|producer| !producer.is_program());
+    let inputs = plan.groups.values().flat_map(|group| plan.inputs_of(group));
+    let inputs = Vec::from_iter(inputs.chain(simulated.map(|producer| producer.topic.clone())));
+    let all = plan.topics.iter().map(|(name, topic)| {
+        let policy = topic.config.get("cleanup.policy");
+        (name.clone(), policy.is_some_and(|own| own.contains("compact")) && !inputs.contains(name))
+    });
+    all.collect()
+}
+
 /// Returns a program's environment. It is built from scratch so that it is the same on every host.
 fn variables(
     node: &str,
@@ -259,6 +271,7 @@ impl RealProgram {
                 .is_some_and(|it| it.shows_work)
         });
         wire.expect_group(group, shows_work);
+        wire.expect_tables(tables(&self.context.trial.plan));
         wire.expect_unique_records(self.has_unique_records);
         let streams = Streams {
             wire,
@@ -465,16 +478,19 @@ impl ProgramObserver {
     /// Records a request as an unknown change, unless a sink reads what is sent to this host.
     fn on_request(&self, host: &str) {
         let (trial, node) = (&self.real.context.trial, &self.real.node);
+        // Which member is called may differ between trials.
+        let group_of = |machine: &str| Some(trial.plan.group_of(machine)?.0);
+        let group = trial.plan.programs_at(host).first().and_then(|machine| group_of(machine));
+        // Whatever another member does about it is an output of the same group.
+        let is_own = host == host_name(node) || (group.is_some() && group == group_of(node));
         if !trial.is_observed(node)
-            || host == host_name(node)
+            || is_own
             || self.sinks().iter().any(|sink| sink.understands(host))
         {
             return;
         }
-        // Which member is called may differ between trials.
-        let group = trial.plan.programs_at(host).first().and_then(|it| trial.plan.group_of(it));
         let output = retrial_history::Output {
-            destination: format!("server {}", group.map_or(host, |(name, _)| name)).into(),
+            destination: format!("server {}", group.map_or(host, String::as_str)).into(),
             medium: Medium::Request,
             by: node.clone(),
             change: Change::Unknown("Retrial cannot read what is sent to it".into()),

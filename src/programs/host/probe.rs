@@ -13,6 +13,7 @@ use retrial_plan::{Plan, ServiceKind};
 use retrial_sim::World;
 use retrial_sinks::Context;
 use retrial_types::{SortedMap, SortedSet};
+use retrial_wire::CreatedTopic;
 
 use crate::catch_all::{Route, Routes, is_undeclared, substitute};
 use crate::handshake::{Handshake, MAX_OPENING_BYTES, Protocol, TLS_HANDSHAKE};
@@ -84,6 +85,8 @@ pub struct Observations {
     pub peers: SortedMap<(String, Option<u16>), bool>,
     /// The topics that did not exist when a program requested their metadata.
     pub unknown_topics: SortedSet<String>,
+    /// The topics that programs have created, or would have created had they not existed.
+    pub created_topics: SortedMap<Arc<str>, CreatedTopic>,
     /// True if a program has requested the metadata of all topics.
     pub lists_topics: bool,
     /// A request whose version Kafka 4 has removed, such as `Fetch v0`.
@@ -183,6 +186,7 @@ impl Probes {
             longest_session: written.longest_session(),
             longest_poll_interval: written.longest_rebalance_timeout(),
             lists_topics: written.lists_topics(),
+            created_topics: written.created_topics(),
             obsolete_request: written.obsolete_request(),
             ..Observations::default()
         };
@@ -338,6 +342,13 @@ impl Probing {
                 probe.substituted_since.get_or_insert(self.world.now());
                 if self.brokers.contains(address) {
                     open.to = address.clone();
+                    // It may belong to another cluster, and a mirror would then feed itself without end.
+                    let is_other_broker = |((host, port), known): (&(String, u16), &Handshake)| {
+                        known.protocol == Protocol::Kafka && (host, *port) != (&to.host, to.port)
+                    };
+                    if probe.handshakes.iter().any(is_other_broker) {
+                        probe.unserved.entry(to.clone()).or_insert(self.world.now());
+                    }
                 }
             } else if probe.unserved.len() < MAX_TARGETS
                 && matches!(
@@ -417,7 +428,13 @@ impl Observer for Probing {
     }
 
     fn on_listen(&self, port: u16) {
-        self.update(|probe, _| probe.ports.extend(self.discovery.as_ref().map(|_| port)));
+        self.update(|probe, now| {
+            probe.ports.extend(self.discovery.as_ref().map(|_| port));
+            // A substitute has taken what was meant for the program itself.
+            if probe.handshakes.contains_key(&("localhost".to_owned(), port)) {
+                probe.unserved.entry(Address::new("localhost", port)).or_insert(now);
+            }
+        });
     }
 
     fn is_local_port(&self, port: u16) -> bool {

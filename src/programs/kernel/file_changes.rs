@@ -129,6 +129,14 @@ impl Observation<'_> {
     }
 
     fn note_open(&mut self, named: Named, flags: i32) {
+        let not_for_reading =
+            libc::O_WRONLY | libc::O_TRUNC | libc::O_APPEND | libc::O_DIRECTORY | libc::O_PATH;
+        if flags & not_for_reading == 0
+            && let Some(Place::Path(path)) = self.paths().place(named, true)
+            && let Some(path) = self.sandbox.to_observed(&path)
+        {
+            self.show_files(|observer, files| observer.on_change(files, &path, FileChange::Read));
+        }
         if flags & libc::O_TRUNC != 0 {
             self.note_name(named, true, WHOLE);
         } else if flags & (libc::O_WRONLY | libc::O_RDWR | libc::O_CREAT) != 0 {

@@ -118,6 +118,8 @@ pub enum FileChange<'c> {
     /// It is about to be opened for writing, truncated, renamed, replaced or removed. All of its earlier changes have
     /// been shown. It need not exist.
     Imminent,
+    /// It is about to be opened for reading. It need not exist.
+    Read,
     /// It may have been created, written, truncated or removed.
     Written(&'c FileWrites),
     /// It has been renamed to this. It may be a directory.

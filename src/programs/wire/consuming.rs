@@ -3,7 +3,7 @@
 use kafka_protocol::messages::{
     FetchRequest, FetchResponse, fetch_response::AbortedTransaction, fetch_response::PartitionData,
 };
-use retrial_history::{ClientEvent, Delivery, OUT_OF_RANGE, PositionReason};
+use retrial_history::{ClientEvent, Delivery, OUT_OF_RANGE, PositionReason, ProgramEvent};
 use retrial_protocol::ResponseError;
 use retrial_protocol::batch::{Batch, Batches, EndTransactionMarker, TransactionResult};
 use retrial_types::{Offset, SortedMap, TopicPartition};
@@ -11,6 +11,7 @@ use retrial_types::{Offset, SortedMap, TopicPartition};
 use crate::cursor::Fetched;
 use crate::readers::Attribution;
 use crate::wire::{Origin, Wire};
+use crate::written::LastFetch;
 
 /// `isolation.level=read_committed` on the wire.
 const READ_COMMITTED: i8 = 1;
@@ -51,7 +52,10 @@ impl Wire {
         let reads_committed = request.isolation_level == READ_COMMITTED;
         let mut partitions = SortedMap::new();
         for (partition, offset) in &session {
-            let Some(of) = self.attribute(origin, partition, *offset) else { continue };
+            let Some(of) = self.attribute(origin, partition, *offset) else {
+                self.on_unattributed_fetch(partition);
+                continue;
+            };
             if of.is_assigned {
                 self.on_fetch_offset(origin.connection, of, partition, *offset);
                 if reads_committed {
@@ -65,6 +69,14 @@ impl Wire {
             self.keep_session(request.session_id, session);
         }
         Fetch { reads_committed, new_session, partitions }
+    }
+
+    fn on_unattributed_fetch(&mut self, partition: &TopicPartition) {
+        let sent = self.sent_topics.get_mut(&partition.topic.0);
+        if sent.is_some_and(|is_read| !std::mem::replace(is_read, true)) {
+            let output = format!("topic {}", partition.topic).into();
+            self.events.push((self.machine.clone(), ProgramEvent::ReadBack { output }.into()));
+        }
     }
 
     fn keep_session(&mut self, id: i32, session: Session) {
@@ -147,6 +159,12 @@ impl Wire {
                     polls.entry(of.reader).or_default().extend(cursor.receive(fetched));
                 }
             }
+        }
+        let at = (self.clock)();
+        for (partition, (_, of)) in &fetch.partitions {
+            let has_records = polls[&of.reader].iter().any(|record| record.partition == *partition);
+            let client = &self.readers[of.reader].node;
+            self.written.record_fetch(client, partition, LastFetch { at, has_records });
         }
         for (reader, records) in polls {
             self.readers[reader].on_poll(records);

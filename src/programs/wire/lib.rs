@@ -48,4 +48,4 @@ pub use frames::Frames;
 pub use identity::Stored;
 pub use seen::{Payload, Seen};
 pub use wire::Wire;
-pub use written::Written;
+pub use written::{CreatedTopic, LastFetch, Written};

@@ -181,6 +181,7 @@ impl Wire {
         let (id, equal) = self.identify_send(&scope, outgoing, resent);
         let key = record.key.as_deref().map(key_text);
         self.emit(&node, ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(topic), key });
+        self.sent_topics.entry(Arc::clone(topic)).or_default();
         self.events.extend(equal.map(|equal| (Arc::clone(&node), equal.into())));
         self.seen.sent.insert(id.clone(), record.into());
         self.sends.add(id, node, scope, outgoing.clone(), now)

@@ -174,11 +174,20 @@ impl Wire {
             return Some(Attribution { reader, is_assigned, is_shared });
         }
 
-        self.has_no_group().then_some(Attribution {
+        let topic = partition.topic.as_str();
+        let is_table =
+            || self.tables.get(topic).copied().unwrap_or_else(|| self.written.is_compacted(topic));
+        (self.has_no_group() && !is_table()).then_some(Attribution {
             reader: 0,
             is_assigned: true,
             is_shared: false,
         })
+    }
+
+    /// Says which topics of the scenario are *tables*: compacted, and no input. A consumer that reads one outside of any group
+    /// restores the program's state from it, and is not followed. So is any compacted topic that a program creates.
+    pub fn expect_tables(&mut self, topics: SortedMap<String, bool>) {
+        self.tables = topics;
     }
 
     /// Records that the program uses a reader's group.

@@ -29,7 +29,7 @@ pub struct Wire {
     /// Its number among all processes of the trial.
     pub(crate) process: u64,
     /// Returns the time since the trial began.
-    clock: Box<dyn Fn() -> Duration + Send>,
+    pub(crate) clock: Box<dyn Fn() -> Duration + Send>,
     connections: BTreeMap<u64, Connection>,
     /// The fetch sessions by id, the least recently used first. A session outlives its connection.
     pub(crate) sessions: Vec<(i32, Session)>,
@@ -47,6 +47,10 @@ pub struct Wire {
     pub(crate) readers: Vec<Reader>,
     /// True if the scenario declares the program's effects.
     pub(crate) has_effects: bool,
+    /// Says of the topics in the scenario whether they are [tables](Wire::expect_tables).
+    pub(crate) tables: SortedMap<String, bool>,
+    /// The topics to which the process has sent records, each with whether it has read that back.
+    pub(crate) sent_topics: SortedMap<Arc<str>, bool>,
     pub(crate) seen: Seen,
     /// The events inferred from the current bytes so far.
     pub(crate) events: Vec<(NodeName, EventKind)>,
@@ -134,6 +138,8 @@ impl Wire {
             sequences: SortedMap::new(),
             transactions: 0,
             has_effects: false,
+            tables: SortedMap::new(),
+            sent_topics: SortedMap::new(),
             seen: Seen::default(),
             events: Vec::new(),
         }

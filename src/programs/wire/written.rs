@@ -51,6 +51,10 @@ struct Known {
     extra_groups: SortedMap<Arc<str>, ExtraGroup>,
     /// The topics that programs have created.
     topics: SortedMap<Arc<str>, CreatedTopic>,
+    /// Those that they would have created, had they not existed.
+    existing_topics: SortedMap<Arc<str>, CreatedTopic>,
+    /// The last response to each client's fetches of each partition.
+    fetches: HashMap<(Arc<str>, TopicPartition), LastFetch>,
     /// Each machine that has received metadata, with the topics that were reported as unknown.
     unknown_topics: SortedMap<Arc<str>, SortedSet<String>>,
     /// True once a real program has requested the metadata of all topics.
@@ -66,10 +70,24 @@ struct ExtraGroup {
     topics: SortedSet<Arc<str>>,
 }
 
-#[derive(Debug)]
-struct CreatedTopic {
-    partitions: u32,
-    settings: SortedMap<String, String>,
+/// A topic as a program has asked for it.
+#[derive(Clone, Debug)]
+pub struct CreatedTopic {
+    /// `None` if the brokers were to choose, and have not said how many.
+    pub partitions: Option<u32>,
+    /// `None` if the brokers were to choose.
+    pub replication_factor: Option<u32>,
+    /// By their names in Kafka.
+    pub settings: SortedMap<String, String>,
+}
+
+/// The last response to a client's fetches of a partition.
+#[derive(Clone, Copy, Debug)]
+pub struct LastFetch {
+    /// The time since the trial began.
+    pub at: Duration,
+    /// True if it had records of that partition.
+    pub has_records: bool,
 }
 
 impl CreatedTopic {
@@ -242,19 +260,52 @@ impl Written {
         request: &CreateTopicsRequest,
         response: &CreateTopicsResponse,
     ) {
-        for result in
-            response.topics.iter().filter(|it| it.error_code == 0 && !request.validate_only)
-        {
-            let Some(topic) = request.topics.iter().find(|it| it.name == result.name) else {
+        let mut known = self.0.lock();
+        for result in response.topics.iter().filter(|_| !request.validate_only) {
+            let Some(topic) = request.topics.iter().find(|topic| topic.name == result.name) else {
                 continue;
             };
             let settings = topic.configs.iter().filter_map(|setting| {
                 Some((setting.name.to_string(), setting.value.as_ref()?.to_string()))
             });
-            let partitions = topic.num_partitions.max(result.num_partitions).max(1).unsigned_abs();
-            let created = CreatedTopic { partitions, settings: settings.collect() };
-            self.0.lock().topics.insert(topic.name.as_str().into(), created);
+            let positive = |number: i32| u32::try_from(number).ok().filter(|number| *number > 0);
+            let assigned = topic.assignments.len() as i32;
+            let created = CreatedTopic {
+                partitions: positive(topic.num_partitions.max(result.num_partitions).max(assigned)),
+                replication_factor: positive(topic.replication_factor.into()),
+                settings: settings.collect(),
+            };
+            let topics = match result.error_code {
+                0 => &mut known.topics,
+                code if code == ResponseError::TopicAlreadyExists.code() => {
+                    &mut known.existing_topics
+                }
+                _ => continue,
+            };
+            topics.insert(topic.name.as_str().into(), created);
         }
+    }
+
+    /// Returns the topics that programs have created, or would have created had they not existed.
+    pub fn created_topics(&self) -> SortedMap<Arc<str>, CreatedTopic> {
+        let known = self.0.lock();
+        let mut all = known.existing_topics.clone();
+        all.extend(known.topics.clone());
+        all
+    }
+
+    pub(crate) fn record_fetch(
+        &self,
+        client: &Arc<str>,
+        partition: &TopicPartition,
+        last: LastFetch,
+    ) {
+        self.0.lock().fetches.insert((Arc::clone(client), partition.clone()), last);
+    }
+
+    /// Returns the last response to the fetches of a partition by a real consumer.
+    pub fn last_fetch(&self, client: &Arc<str>, partition: &TopicPartition) -> Option<LastFetch> {
+        self.0.lock().fetches.get(&(Arc::clone(client), partition.clone())).copied()
     }
 
     pub(crate) fn record_purge(&self, request: &DeleteRecordsRequest) {
@@ -269,6 +320,12 @@ impl Written {
     /// Adds the settings inferred from requests to those of the plan.
     pub fn describe(&self, setup: &mut Setup) {
         let known = self.0.lock();
+        let timeouts = [
+            ("session.timeout.ms", known.longest_session),
+            ("max.poll.interval.ms", known.longest_rebalance),
+        ];
+        let seen = timeouts.into_iter().filter(|(_, time)| !time.is_zero());
+        setup.seen_settings.extend(seen.map(|(name, time)| (name, time.as_millis().to_string())));
         for (machine, producer) in &known.producers {
             setup.producers.insert(Arc::clone(machine), producer.clone());
         }
@@ -279,7 +336,7 @@ impl Written {
             // Retention goes by timestamps, which the program chooses.
             retention.records = Duration::ZERO;
             setup.topics.entry(Arc::clone(name)).or_insert(TopicSetup {
-                partitions: topic.partitions,
+                partitions: topic.partitions.unwrap_or(1),
                 min_insync_replicas: min_insync_replicas.unwrap_or(setup.min_insync_replicas),
                 compacted: topic.is_compacted(),
                 syncs_each_append: false,

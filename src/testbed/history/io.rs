@@ -52,6 +52,9 @@ impl Content {
     /// The size limit of one input or output.
     pub const MAX_BYTES: usize = 4 << 20;
 
+    /// How much of it a message shows.
+    pub const MAX_SHOWN_CHARS: usize = 120;
+
     /// Returns content with these names and values.
     pub fn of<'t>(fields: impl IntoIterator<Item = (&'t str, &'t str)>) -> Self {
         let fields = fields.into_iter().map(|(name, value)| Field {
@@ -67,15 +70,16 @@ impl Content {
 /// Writes the beginning of the content, for a message: `id=7 state=paid`. A single field has no name.
 impl fmt::Display for Content {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const MAX_CHARS: usize = 120;
         let shown: Vec<_> =
-            self.fields.iter().filter(|it| !it.is_incidental).take(MAX_CHARS).collect();
+            self.fields.iter().filter(|it| !it.is_incidental).take(Self::MAX_SHOWN_CHARS).collect();
         let texts = shown.iter().map(|Field { name, value, .. }| match shown.len() {
             1 => value.to_string(),
             _ => format!("{name}={value}"),
         });
         let text = texts.collect::<Vec<_>>().join(" ");
-        f.write_str(&retrial_plan::truncated(&text, MAX_CHARS).replace(char::is_control, "."))
+        f.write_str(
+            &retrial_plan::truncated(&text, Self::MAX_SHOWN_CHARS).replace(char::is_control, "."),
+        )
     }
 }
 

@@ -154,6 +154,13 @@ pub enum ProgramEvent {
     Classified { record: RecordId, class: Arc<str> },
     /// A service accepts a call without executing it, because an earlier call had its idempotency key.
     CallDeduplicated { caller: NodeName },
+    /// A real program has read from one of its own outputs: it has opened a file for reading, or has fetched a topic outside of
+    /// any group. This is recorded once for each process.
+    ReadBack { output: Arc<str> },
+    /// When the trial stopped waiting, a running member had a partition that it had not fetched since this time, in nanoseconds.
+    Paused { partition: TopicPartition, since: u64 },
+    /// The record is about to be sent with an unusual value. `how` completes a sentence whose subject is the record.
+    Unusual { record: RecordId, how: Arc<str> },
 }
 
 impl ProgramEvent {

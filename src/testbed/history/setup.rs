@@ -50,6 +50,8 @@ pub struct Setup {
     pub min_insync_replicas: u32,
     /// The retention of those topics.
     pub retention: Retention,
+    /// Settings of real clients that their requests show, and that no other field has. They are only for reports.
+    pub seen_settings: Vec<(&'static str, String)>,
 }
 
 impl Setup {

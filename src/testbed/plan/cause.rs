@@ -118,7 +118,7 @@ causes! {
     StoppedPolling => "Look for a call that blocks, a retry loop that never ends, or a task that has died, and exit the process when the poll loop ends.";
     /// A running member is assigned the partition, but does not fetch it. The program has left it paused, or its client
     /// library has given up on it after an error.
-    NotFetched => "Resume paused partitions after a rebalance, and exit or subscribe again if poll() returns an error.";
+    PartitionPaused => "Resume a paused partition after the error or the rebalance that paused it, and exit or subscribe again if poll() returns an error.";
     /// The record was acknowledged while it was only in the page cache, and then the power failed.
     UnflushedPowerLoss =>
         "Use acks=all and min.insync.replicas=2 with replicas that do not share their power, or set flush.messages=1.";

@@ -177,6 +177,8 @@ pub enum ChaosFault {
     MissingKey,
     /// Makes a simulated producer send a record that cannot be parsed to each partition.
     Malformed,
+    /// Makes a simulated producer send records that parse, with a missing, null or unknown field, or an extreme value.
+    Unusual,
 }
 
 named!(ChaosFault);
@@ -277,6 +279,7 @@ impl ChaosFault {
             ChaosFault::Tombstone => (Irregularity::Tombstone, None),
             ChaosFault::MissingKey => (Irregularity::MissingKey, None),
             ChaosFault::Malformed => (Irregularity::Malformed, None),
+            ChaosFault::Unusual => (Irregularity::Unusual, None),
             _ => return None,
         })
     }

@@ -42,6 +42,10 @@ pub struct ContractPlan {
     /// records have the id in its key, it is compared only after the last of them.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub merged: IndexMap<String, Vec<String>>,
+    /// What the program writes in order to read it back: checkpoints, queues, and files or topics of offsets. It is not compared.
+    /// If it is wrong after a fault, that shows in the other outputs. In a name, * stands for any text.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub state: Vec<String>,
     /// For each output, the writes without an id that a timer causes, such as heartbeats. Their content is written as in `causes`,
     /// without the headers of a request. They may occur any number of times.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
@@ -206,11 +210,18 @@ impl ContractPlan {
         (delay > Self::TAIL).then(|| Span::from_millis((delay.as_secs() + 30) / 60 * 60_000))
     }
 
-    /// Returns the reason for which this is waived. A longer pattern in `require` takes precedence.
+    /// Returns the reason for which this is not compared: it is waived, or state. A longer pattern in `require` takes precedence.
     pub fn waiver(&self, name: &str) -> Option<&str> {
-        let (pattern, reason) = longest_match(&self.waive, name)?;
+        let waived = longest_match(&self.waive, name).map(|(pattern, why)| (pattern, &**why));
+        let state = || Some((self.state_pattern(name)?, "it is the program's own state"));
+        let (pattern, reason) = waived.or_else(state)?;
         let required = longest_match(&self.require, name);
         required.is_none_or(|(other, _)| other.len() <= pattern.len()).then_some(reason)
+    }
+
+    /// Returns the entry of `state` that an output matches.
+    pub fn state_pattern(&self, output: &str) -> Option<&String> {
+        self.state.iter().find(|pattern| matches_pattern(pattern, output))
     }
 
     /// Returns the entry of `permit` that applies to an output on this occasion.
@@ -246,6 +257,7 @@ impl ContractPlan {
     pub fn set_level(&mut self, pattern: &str, level: Option<Level>) {
         self.require.retain(|name, _| !matches_pattern(pattern, name));
         self.waive.retain(|name, _| !matches_pattern(pattern, name));
+        self.state.retain(|name| !matches_pattern(pattern, name));
         match level {
             Some(level) => drop(self.require.insert(pattern.into(), level)),
             None => drop(self.waive.insert(pattern.into(), "it is best effort".into())),
@@ -281,6 +293,7 @@ impl ContractPlan {
             mask: self.mask.clone(),
             untested: self.untested.clone(),
             waive: self.waive.clone(),
+            state: self.state.clone(),
             permit: self.permit.clone(),
             within: self.within,
             ..ContractPlan::default()

@@ -37,6 +37,9 @@ pub enum Irregularity {
     /// The first record of each key is sent at once, after `every` the second of each, and so on. So all keys are in the middle
     /// of their records in between. A caller does that with its stories.
     Interleaved,
+    /// In the middle come records that parse, and that each differ from the usual ones in one field: it is missing, null or
+    /// unknown, a text has U+0000 or 70,000 characters, or a number is the largest of its type. Nothing is owed for them.
+    Unusual,
 }
 
 named!(Irregularity);

@@ -212,6 +212,10 @@ pub struct RunPlan {
     /// Set while `retrial check` discovers a scenario. Not a key of scenario files.
     #[serde(skip)]
     pub discovery: Option<crate::Discovery>,
+    /// True if the idle timeout also ends the wait for a sleeping thread, whose work then counts as lost. It is for a trial that
+    /// only has to recognise a known failure. Not a key of scenario files.
+    #[serde(skip)]
+    pub ignores_sleeps: bool,
 }
 
 impl Default for RunPlan {
@@ -229,6 +233,7 @@ impl Default for RunPlan {
             timer_slack: None,
             tune_runtimes: None,
             discovery: None,
+            ignores_sleeps: false,
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Attributes a violation to a piece of software, if it is a bug, and suggests a fix.
 
-use retrial_history::TrialEvent;
+use retrial_history::{ProgramEvent, TrialEvent};
+use retrial_model::machine_of;
 use retrial_plan::{BugIn, Plan};
+use retrial_types::SortedSet;
 use retrial_verdicts::{Evidence, Trial, Violation};
 
 /// Returns the evidence of a violation with its context. Only the plan knows what a step does.
@@ -22,6 +24,42 @@ pub fn advice(trial: &Trial, violation: &Violation) -> Option<String> {
     let sentences: Vec<_> =
         bug(trial, violation).into_iter().chain(violation.advice().remedy).collect();
     (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// Like [`advice`], for someone who runs a program and has none of its code. It has a remedy only if that is a setting, and
+/// lists the client settings that the program's requests have shown.
+pub fn advice_for_operator(trial: &Trial, violation: &Violation) -> Option<String> {
+    let remedy = violation.advice().remedy.filter(|remedy| remedy.contains('='));
+    let settings = client_settings(trial);
+    let settings =
+        (!settings.is_empty()).then(|| format!("Client settings that were seen: {settings}."));
+    let sentences = bug(trial, violation).into_iter().chain(remedy).chain(settings.as_deref());
+    Some(Vec::from_iter(sentences).join(" ")).filter(|text| !text.is_empty())
+}
+
+fn client_settings(Trial { plan, history, .. }: &Trial) -> String {
+    let mut all = SortedSet::new();
+    let producers = history.setup.producers.iter();
+    for (_, producer) in producers.filter(|(name, _)| plan.runs_program(machine_of(name))) {
+        all.insert(format!("acks={}", producer.acks));
+        all.insert(format!("enable.idempotence={}", producer.idempotent));
+    }
+    for group in history.setup.groups.values().filter(|group| group.program) {
+        let level = if group.read_committed { "read_committed" } else { "read_uncommitted" };
+        all.insert(format!("isolation.level={level}"));
+        all.extend(group.instance_ids.values().take(1).map(|id| format!("group.instance.id={id}")));
+    }
+    let mut ids = history.events.iter().filter_map(|event| match event.kind.program()? {
+        ProgramEvent::TransactionsInitialised { transactional_id, .. }
+            if plan.runs_program(machine_of(&event.node)) =>
+        {
+            Some(format!("transactional.id={transactional_id}"))
+        }
+        _ => None,
+    });
+    all.extend(ids.next());
+    all.extend(history.setup.seen_settings.iter().map(|(name, value)| format!("{name}={value}")));
+    Vec::from_iter(all).join(", ")
 }
 
 /// Returns a sentence that names the faulty software, or `None` if Kafka and its clients worked as designed.

@@ -46,7 +46,7 @@ mod trace;
 mod verdicts;
 pub mod viewer;
 
-pub use advice::{advice, evidence};
+pub use advice::{advice, advice_for_operator, evidence};
 pub use comparison::{Disagreement, Scope, disagreements};
 pub use json::{finished_line, lines_schema, printed_lines, run_lines};
 pub use layout::{Charset, Layout, Tone, fit};

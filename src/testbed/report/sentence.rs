@@ -183,6 +183,9 @@ sentences! {
         Waived { record } "nothing is owed for {record}";
         Classified { record, class } "{record} is a record of {class}";
         CallDeduplicated { caller } "recognises the idempotency key of {caller}";
+        ReadBack { output } "reads {output} back";
+        Paused { partition } "no longer fetches {partition}";
+        Unusual { record, how } "prepares {record}, which {how}";
         Hung { how } "{how}";
         Differed { of, how } "wrote a different output for {}@{} than expected: {how}", of.partition, of.offset;
         Diverted { of, to } "diverts {}@{} to {to}", of.partition, of.offset;

@@ -135,6 +135,7 @@ impl Attribution {
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.on_restart(&event.node));
             }
             Fact::Fault => self.has_faults = true,
+            Fact::ReadBack(_) => {}
         }
         self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }

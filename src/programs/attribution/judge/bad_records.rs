@@ -1,4 +1,4 @@
-//! Accounts for what a program writes for a *bad record*: a malformed one, a tombstone, or one without a key.
+//! Accounts for what a program writes for a *bad record*: a malformed or unusual one, a tombstone, or one without a key.
 //!
 //! Nothing is owed for such a record, and no serial run has one. The program may skip it, pass it on or put it aside, since none
 //! of that makes anything up. Any other output has content that the record cannot have given it, as when a handler goes on with
@@ -137,6 +137,8 @@ impl Judge<'_> {
                 difference.values().all(|value| is_null(value))
                     || is_usual_without_key(destination, item, input)
             }
+            // Its id shows that the output is its own, and no serial run says what that has to be.
+            Some(Irregularity::Unusual) if item.named == [work] => true,
             _ => self.has_copy(write, work) && self.has_only_copy(destination, item, input),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use retrial_plan::Untested;
+use retrial_plan::{Untested, longest_match};
 
 use crate::judge::{Judge, ledger::Write, order, unexpected::Remains};
 
@@ -34,13 +34,25 @@ impl Doubt {
     /// True if the contract waives it at an output. A waiver of all further writes covers those for a bad record and after an
     /// alternative, but not the order of the usual ones.
     pub fn is_waived(self, judge: &Judge<'_>, output: &str) -> bool {
-        let contract = &judge.spec.setup.contract;
-        let has = |doubt: Doubt| contract.waive.contains_key(&doubt.waiver(output));
         // `waive."*"` does not reach into an output that is required.
-        contract.waiver(output).is_some()
-            || has(self)
-            || (self != Doubt::Reversed && has(Doubt::Further))
+        judge.spec.setup.contract.waiver(output).is_some() || self.is_waived_by_name(judge, output)
     }
+
+    fn is_waived_by_name(self, judge: &Judge<'_>, output: &str) -> bool {
+        let has =
+            |doubt: Doubt| judge.spec.setup.contract.waive.contains_key(&doubt.waiver(output));
+        has(self) || (self != Doubt::Reversed && has(Doubt::Further))
+    }
+}
+
+/// True if a pattern for the program's state matches a write that has the id of a record, at an output that the serial run lacks.
+/// The pattern is meant for further checkpoints, and this may be a refund beside them.
+fn is_work_among_state(Judge { spec, ledger, .. }: &Judge<'_>, write: &Write) -> bool {
+    let (contract, name) = (&spec.setup.contract, &*write.output.destination);
+    contract.state_pattern(name).is_some_and(|pattern| pattern != name)
+        && longest_match(&contract.waive, name).is_none()
+        && spec.setup.select(Some(name)).next().is_none()
+        && !ledger.named_in(&write.output.content).is_empty()
 }
 
 /// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.
@@ -57,7 +69,12 @@ pub(crate) fn doubtful<'r>(
     let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
     for (writes, doubt) in kinds {
         let open = writes.into_iter().filter(|write| {
-            !doubt.is_waived(remains.judge, &write.output.destination) && seen.insert(write.event)
+            let (judge, name) = (remains.judge, &write.output.destination);
+            let is_waived = match is_work_among_state(judge, write) {
+                true => doubt.is_waived_by_name(judge, name),
+                false => doubt.is_waived(judge, name),
+            };
+            !is_waived && seen.insert(write.event)
         });
         all.extend(open.map(|write| (write, doubt)));
     }

@@ -129,6 +129,8 @@ pub struct SerialRun {
     pub(crate) samples: Vec<String>,
     /// The topics that any consumer in the program subscribes to.
     pub(crate) reads: BTreeSet<Arc<str>>,
+    /// The outputs from which it has read.
+    pub(crate) read_back: BTreeSet<Arc<str>>,
     /// The writes whose entries another program has changed afterwards.
     overwritten: Vec<usize>,
     /// The writes to entries that another program has changed before.
@@ -195,7 +197,7 @@ impl SerialRun {
         };
         let (mut ledger, mut inputs, mut overwritten) = (Ledger::default(), Vec::new(), Vec::new());
         let (mut foreign, mut overwriting) = (BTreeSet::new(), Vec::new());
-        let mut received = Vec::new();
+        let (mut received, mut read_back) = (Vec::new(), BTreeSet::new());
         for event in recording.observations.iter().filter(|event| !skipped.contains(&event.id)) {
             match &event.fact {
                 Fact::Input(input) if is_own(&event.node) => {
@@ -234,12 +236,16 @@ impl SerialRun {
                     }
                 }
                 Fact::Placed(record, partition) => ledger.on_send_ended(record, *partition),
+                Fact::ReadBack(output) if is_own(&event.node) => {
+                    _ = read_back.insert(output.clone())
+                }
                 _ => {}
             }
         }
 
         SerialRun {
             samples: Vec::new(),
+            read_back,
             overwritten,
             overwriting,
             merged: BTreeSet::new(),

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{Change, Deviation, EventId, Field, RecordId};
+use retrial_history::{Change, Content, Deviation, EventId, Field, RecordId};
 use retrial_plan::Irregularity::{Malformed, Tombstone};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -157,9 +157,26 @@ impl Totals<'_> {
             (Deviation::Excess, _) => format!("`{content}` is there beside all that is owed"),
             _ if Doubt::Further.is_waived(self.judge, &self.destination.name) => return None,
             (_, Change::Delete(_)) => format!("the removal of `{content}` is unexpected"),
-            _ => format!("`{content}` is unexpected"),
+            _ => {
+                // Only the beginning of a long content is shown, which may lack the difference.
+                let difference = content.to_string().len() >= Content::MAX_SHOWN_CHARS;
+                let difference = difference.then(|| self.difference(write)).flatten();
+                let difference = difference.map(|how| format!(" ({how})")).unwrap_or_default();
+                format!("`{content}` is unexpected{difference}")
+            }
         };
         Some(Finding::new(Some(how), what, Some(write.event)))
+    }
+
+    /// Says how a write differs from the nearest output that its record owes.
+    fn difference(&self, write: &Write) -> Option<String> {
+        let item = write.unmatched.first()?;
+        let (judge, work) = (self.judge, *item.named.first()?);
+        let (_, mut expected) = judge.nearest(self.destination, item, work)?;
+        let input = (&judge.class(work), &judge.ledger.inputs[work]);
+        let actual = self.destination.difference(item, Some(input));
+        expected.retain(|name, _| actual.contains_key(name));
+        Some(contrast(&actual, &expected)).filter(|how| !how.is_empty())
     }
 
     /// Reports the outputs that have the id of a record, and are there beside all that it owes.

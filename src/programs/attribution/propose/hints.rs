@@ -4,8 +4,9 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use retrial_history::{Field, Medium, Output};
-use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
+use retrial_plan::{ContractPlan, Untested};
 
+use super::state::{has_ids, has_only_offsets};
 use crate::judge::{
     ids::{has_digit, lower_words},
     items::payload,
@@ -18,8 +19,19 @@ pub(super) const LOOKUP: &str = "a lookup";
 pub(super) const LOG: &str = "a log";
 
 /// The words that mark the destination of rejected records.
-const DEAD_LETTERS: [&str; 7] =
-    ["dlq", "dlt", "dead", "deadletter", "poison", "rejected", "invalid"];
+const DEAD_LETTERS: [&str; 11] = [
+    "dlq",
+    "dlt",
+    "dead",
+    "deadletter",
+    "poison",
+    "rejected",
+    "invalid",
+    "parked",
+    "quarantine",
+    "malformed",
+    "unprocessable",
+];
 /// The further words that mark a rejection in a printed line, or in the name of a program's only output.
 const COMPLAINTS: [&str; 7] =
     ["skipped", "skipping", "failed", "error", "errors", "warn", "warning"];
@@ -136,29 +148,47 @@ fn of_file(path: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns the log of a program that writes nothing but logs, and at most one line with the id of each record. That line is
-/// all that can show its work.
-pub(super) fn only_line(run: &SerialRun) -> Option<&Arc<str>> {
-    let (mut seen, mut logs) = (BTreeSet::new(), BTreeSet::new());
+/// Returns the only output of a program whose other outputs look like logs, caches or offsets. That is a file with the ids of
+/// records, or a stream with at most one line for each. If it has both, only a copy of the records shows which is the log.
+pub(super) fn only_output(run: &SerialRun) -> Option<&Arc<str>> {
+    let (mut files, mut streams, mut seen) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let (mut is_repeated, mut has_copies, mut others) = (false, true, BTreeSet::new());
     for write in &run.ledger.writes {
-        let named = run.ledger.named_in(&write.output.content);
-        logs.extend((!named.is_empty()).then_some(&write.output.destination));
-        let is_other = match hint(&write.output) {
-            Some(LOG) => false,
-            Some(_) => !named.is_empty(),
-            None => write.during.is_some(),
-        };
-        if is_other || !named.into_iter().all(|work| seen.insert(work)) {
-            return None;
+        let (output, named) = (&write.output, run.ledger.named_in(&write.output.content));
+        match (hint(output), output.medium) {
+            (None, _) if write.during.is_some() => _ = others.insert(&output.destination),
+            _ if named.is_empty() => {}
+            (_, Medium::File) => {
+                files.insert(&output.destination);
+                let written = lower_words(output.content.fields.iter().map(|field| &*field.value));
+                has_copies &= named.iter().all(|work| {
+                    let own = payload(&run.ledger.inputs[*work].content).map(|field| &*field.value);
+                    lower_words(own).is_subset(&written)
+                });
+            }
+            (_, Medium::Printed) => {
+                streams.insert(&output.destination);
+                is_repeated |= !named.into_iter().all(|work| seen.insert(work));
+            }
+            _ => return None,
         }
     }
-    logs.pop_first().filter(|_| logs.is_empty())
+    let is_offsets = |name: &&Arc<str>| {
+        has_only_offsets(run, name)
+            || (run.unreadable(name).is_some() && name.starts_with("file ") && !has_ids(run, name))
+    };
+    let mut candidates = match (files.is_empty(), streams.is_empty()) {
+        _ if !others.iter().all(is_offsets) => return None,
+        (true, _) if !is_repeated && others.is_empty() => streams,
+        (_, false) if !has_copies => return None,
+        _ => files,
+    };
+    candidates.pop_first().filter(|_| candidates.is_empty())
 }
 
 /// Looks for samples that the program may have rejected, since a serial run cannot tell that from work. Notes those as
 /// untested. If it may have rejected all, returns that, with the remedy. What the scenario requires itself is work.
 pub(super) fn rejection(
-    plan: &Plan,
     given: &ContractPlan,
     contract: &mut ContractPlan,
     run: &SerialRun,
@@ -168,28 +198,13 @@ pub(super) fn rejection(
             .split(|character: char| !character.is_alphanumeric())
             .any(|word| marks.contains(&word))
     };
-    // A dead-letter handler would pass a made-up record on unchanged.
-    let is_made_up =
-        plan.producers.values().any(|producer| producer.value.0 == ProducerPlan::MADE_UP_VALUE);
-    let is_copy = |name: &str| {
-        run.ledger.writes_to(name).all(|write| {
-            let written =
-                lower_words(write.output.content.fields.iter().map(|field| &*field.value));
-            let is_copied = |work: &usize| {
-                lower_words(payload(&run.ledger.inputs[*work].content).map(|field| &*field.value))
-                    .is_subset(&written)
-            };
-            write.output.medium == Medium::Topic && run.causes(write).iter().all(is_copied)
-        })
-    };
     let required: Vec<_> =
         contract.causes.iter().filter(|cause| !contract.ask.contains_key(&cause.output)).collect();
     let is_own = |name: &str| given.level_of(name).is_some() && !given.is_outdated;
     let is_suspect = |cause: &&retrial_plan::CausedOutput| {
         let text = cause.content.get("line").unwrap_or(&cause.output);
-        let is_marked = has(text, &DEAD_LETTERS) || has(text, &COMPLAINTS);
         given.level_of(&cause.output).is_none()
-            && (is_marked || (is_made_up && is_copy(&cause.output)))
+            && (has(text, &DEAD_LETTERS) || has(text, &COMPLAINTS))
     };
     if required.iter().all(is_suspect) {
         let names: BTreeSet<_> = required.iter().map(|cause| &*cause.output).collect();

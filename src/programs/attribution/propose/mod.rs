@@ -10,6 +10,7 @@
 //! | `hints` | what names suggest: lookups, telemetry, logs, caches and rejections |
 //! | `ids` | the fields that identify a record |
 //! | `merged` | the topics whose updates a stream processor merges |
+//! | `state` | the outputs that a program writes in order to read them back |
 //! | `splits` | the fields by which the records of another service may differ in kind |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
 //! | `templates` | generalises the outputs of a sample's records |
@@ -27,6 +28,7 @@ mod merged;
 mod mirrors;
 mod outputs;
 mod splits;
+mod state;
 mod templates;
 mod variables;
 
@@ -43,6 +45,7 @@ use retrial_plan::{
 };
 
 use self::outputs::{IS_NOT_GENERATED, Obstacle, Proposed, Runs};
+use self::state::{AfterRestart, State};
 pub(crate) use self::{
     hints::{FAILURES, is_failure},
     ids::ids_line,
@@ -95,25 +98,28 @@ pub struct Inconclusive {
 }
 
 /// Proposes the contract of a group or a caller. `backlog` runs one member, first without input and then with all records at
-/// once. It is called only if an output may come from a timer, or depend on the size of a batch.
+/// once. It is called only if an output may come from a timer, or depend on the size of a batch. `after_restart` returns the
+/// outputs that the program reads once it has been restarted. It is called only if a file may be state.
 pub fn propose(
     plan: &Plan,
     name: &str,
     planted: &PlantedIds,
     runs: &mut [SerialRun; 2],
     backlog: impl Fn() -> SerialRun,
+    after_restart: impl Fn() -> BTreeSet<Arc<str>>,
 ) -> Proposal {
     let irregular = |proposal: &Proposal| {
         proposal.contract.untested.values().filter(|why| *why == IS_NOT_GENERATED).count()
     };
-    let mut best = propose_split(plan, name, planted, IndexMap::new(), runs, &backlog);
+    let mut best =
+        propose_split(plan, name, planted, IndexMap::new(), runs, &backlog, &after_restart);
     for (topic, field) in splits::candidates(runs) {
         if irregular(&best) > 0 {
             let mut split = best.contract.split.clone();
             split.insert(topic, field);
             best = std::cmp::min_by_key(
                 best,
-                propose_split(plan, name, planted, split, runs, &backlog),
+                propose_split(plan, name, planted, split, runs, &backlog, &after_restart),
                 irregular,
             );
         }
@@ -135,6 +141,7 @@ fn propose_split(
     split: IndexMap<String, String>,
     runs: &mut [SerialRun; 2],
     backlog: &dyn Fn() -> SerialRun,
+    after_restart: AfterRestart<'_>,
 ) -> Proposal {
     let given = plan.contract.get(name).cloned().unwrap_or_default();
     let mut contract = ContractPlan { split, ..given.without_proposal() };
@@ -152,35 +159,26 @@ fn propose_split(
     merged::add(&mut contract, runs, || &backlog);
     runs.iter_mut().for_each(|run| run.merge(&contract));
     let names: BTreeSet<_> = runs.iter().flat_map(SerialRun::destinations).collect();
-    if given.is_outdated {
-        let exists = |pattern: &str| names.iter().any(|name| matches_pattern(pattern, name));
-        contract.mask.retain(|pattern, _| exists(pattern));
-        contract.require.retain(|pattern, _| exists(pattern));
-    }
-    // The owner of a saved contract may have removed this entry.
-    if given.causes.is_empty() && plan.groups.contains_key(name) {
-        let (when, reason) = (Occasion::BadRecord, "a dead letter".into());
-        contract.permit.entry("topic *".into()).or_insert(Alternative {
-            when,
-            reason,
-            ..Alternative::default()
-        });
-    }
+    adapt(&mut contract, &given, &names, plan.groups.contains_key(name));
     contract.waive.extend(delegated(plan, name, &given, runs));
     let effects = plan.groups.get(name).map(|group| &group.effect);
     let has_effects = !effects.unwrap_or_else(|| &plan.callers[name].effect).is_empty();
-    let only_line = hints::only_line(&runs[0]).filter(|_| !has_effects);
+    let only_output = hints::only_output(&runs[0]).filter(|_| !has_effects);
     let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
-    let mut matches = BTreeMap::new();
+    let (mut matches, state) =
+        (BTreeMap::new(), State::new(runs, after_restart, has_effects || only_output.is_some()));
     for output in names {
-        let is_required = contract.level_of(output).is_some() || only_line == Some(output);
+        let is_required = contract.level_of(output).is_some() || only_output == Some(output);
         let hint = hints::of_destination(runs, output).filter(|_| !is_required);
         let mut writes = runs.iter().flat_map(|run| run.ledger.writes_to(output));
         let is_printed = writes.any(|write| write.output.medium == Medium::Printed);
-        if contract.waiver(output).is_some()
-            || (is_printed && !is_required)
-            || runs[0].unreadable(output).is_some()
-        {
+        let may_be_state = !is_required && hint.is_none();
+        if contract.waiver(output).is_some() || (is_printed && !is_required) {
+            continue;
+        } else if may_be_state && state.is_evident(output) {
+            contract.state.push(output.to_string());
+            continue;
+        } else if runs[0].unreadable(output).is_some() {
             continue;
         }
         let given_mask = contract.mask_of(output).to_vec();
@@ -188,6 +186,12 @@ fn propose_split(
         let mask = merged::mask(&contract, output, given_mask.clone());
         let mut found = match proposer.propose(mask) {
             Ok(found) => found,
+            Err(obstacle)
+                if may_be_state && obstacle.is_of_timing() && state.is_read_back(output) =>
+            {
+                contract.state.push(output.to_string());
+                continue;
+            }
             Err(obstacle) => {
                 let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
                 let own = Inconclusive { output: output.to_string(), is_disagreement };
@@ -223,6 +227,7 @@ fn propose_split(
             None => _ = contract.require.insert(output.to_string(), Level::AtLeastOnce),
         }
     }
+    state.widen(&mut contract);
     matches.retain(|cause, _| !contract.by_final_value.contains(&contract.causes[*cause].output));
     variables::add(&mut contract.causes, &matches);
     // Its owner may have replaced a variable with a mask.
@@ -231,9 +236,29 @@ fn propose_split(
     contract.causes.sort_by_key(|cause| {
         (cause.sample.is_none(), cause.sample.as_ref().map(|name| (name.len(), name.clone())))
     });
-    let rejection =
-        hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
+    let rejection = hints::rejection(&given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
+}
+
+/// Removes an outdated contract's entries for outputs that are gone, and gives the first contract of a group its default.
+fn adapt(
+    contract: &mut ContractPlan,
+    given: &ContractPlan,
+    outputs: &BTreeSet<&Arc<str>>,
+    is_group: bool,
+) {
+    if given.is_outdated {
+        let exists = |pattern: &str| outputs.iter().any(|name| matches_pattern(pattern, name));
+        contract.mask.retain(|pattern, _| exists(pattern));
+        contract.require.retain(|pattern, _| exists(pattern));
+        contract.state.retain(|pattern| exists(pattern));
+    }
+    // The owner of a saved contract may have removed this entry.
+    if given.causes.is_empty() && is_group {
+        let (when, reason) = (Occasion::BadRecord, "a dead letter".into());
+        let dead_letter = Alternative { when, reason, ..Alternative::default() };
+        contract.permit.entry("topic *".into()).or_insert(dead_letter);
+    }
 }
 
 /// Adds what is proposed for an output, and returns the matches of each new cause. If the first run does not keep that, the output

@@ -30,6 +30,17 @@ pub(super) enum Obstacle {
     Other(String),
 }
 
+impl Obstacle {
+    /// True if it only says that the writes are irregular, and nothing about work that they may lose.
+    pub fn is_of_timing(&self) -> bool {
+        match self {
+            Obstacle::Disagreement(_) => false,
+            Obstacle::NotGenerated => true,
+            Obstacle::Other(why) => why != DEPENDS_ON_ORDER,
+        }
+    }
+}
+
 impl From<&str> for Obstacle {
     fn from(why: &str) -> Self {
         Obstacle::Other(why.to_owned())

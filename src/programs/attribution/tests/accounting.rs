@@ -378,7 +378,8 @@ fn with_start(start: &str, later: &str) -> (String, bool) {
         SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
     };
     let mut runs = [run(ALL, 100), run(&[1, 3, 0, 2], 200)];
-    let proposal = propose(&plan, "billing", &planted(&plan), &mut runs, || run(ALL, 300));
+    let proposal =
+        propose(&plan, "billing", &planted(&plan), &mut runs, || run(ALL, 300), Default::default);
     let contract = format!("{:?}", proposal.contract);
     let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));
     let events = fold(&plan, Some(&spec), &format!("{start}; {} {later}", steps(row, ALL, 0)));

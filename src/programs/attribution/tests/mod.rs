@@ -176,7 +176,14 @@ fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: 
 
 fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposal {
     let mut runs = [run(plan, program, &[0, 1, 2, 3], 100), run(plan, program, &[1, 3, 0, 2], 200)];
-    propose(plan, "billing", &planted(plan), &mut runs, || run(plan, program, &[0, 1, 2, 3], 300))
+    propose(
+        plan,
+        "billing",
+        &planted(plan),
+        &mut runs,
+        || run(plan, program, &[0, 1, 2, 3], 300),
+        Default::default,
+    )
 }
 
 /// Returns a plan that is loaded from a file with this contract.
@@ -503,10 +510,14 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
         let mut plan = Plan::clone(&plan(&format!("[contract.billing]\n{lines}")));
         plan.producers["shop"].records = 20;
         let mut runs = [100, 200].map(|clock| run(&plan, program, &all, clock));
-        let Proposal { contract, .. } =
-            propose(&plan, "billing", &planted(&plan), &mut runs, || {
-                run(&plan, program, &all, 300)
-            });
+        let Proposal { contract, .. } = propose(
+            &plan,
+            "billing",
+            &planted(&plan),
+            &mut runs,
+            || run(&plan, program, &all, 300),
+            Default::default,
+        );
         let spec = Spec::new(&plan, "billing", contract, &mut runs[0]);
         spec.setup.untested.iter().map(|question| question.answer.clone()).collect::<String>()
     };

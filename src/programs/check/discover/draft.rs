@@ -6,8 +6,8 @@ use retrial_history::{ClientEvent, ProgramEvent};
 use retrial_host::{Observations, Protocol};
 use retrial_model::{extra_name, machine_of};
 use retrial_plan::{
-    Command, ContractPlan, Environment, Format, Level, ProducerPlan, ServiceKind, Untested,
-    matches_pattern,
+    Command, ContractPlan, Environment, Format, Level, ProducerPlan, ServiceKind, TopicPlan,
+    Untested, matches_pattern,
 };
 use retrial_scenario::Variables;
 use retrial_types::{SortedMap, SortedSet};
@@ -56,7 +56,7 @@ pub struct Program {
     pub topic: Option<String>,
     pub line: Option<String>,
     pub outputs: Vec<(String, Option<Level>)>,
-    /// Those of `--set` that apply to the trials of the discovery too.
+    /// The values of `--set`.
     pub overrides: Vec<String>,
     /// True with `--expect ordered`.
     pub needs_order: bool,
@@ -88,8 +88,9 @@ pub(super) struct Draft<'p> {
     pub compose: Compose,
     pub peers: Peers,
     pub guesses: Guesses,
-    /// The number of partitions of each topic, and whether it is compacted.
-    pub topics: SortedMap<String, (u32, bool)>,
+    pub topics: SortedMap<String, TopicPlan>,
+    /// Those that the program creates with another replication factor than they have here, each with that.
+    pub less_replicated: SortedMap<String, u32>,
     /// Those of which the program reads only the first partitions.
     pub narrowed: Vec<String>,
     /// Further topics that exist until the scenario is final, if the program lists all.
@@ -165,7 +166,8 @@ impl<'p> Draft<'p> {
             compose,
             peers: Peers { has_tls, ..Peers::default() },
             guesses: Guesses { is_framed, ..Guesses::default() },
-            topics: topics.map(|it| (it.clone(), (3, false))).collect(),
+            topics: topics.map(|it| (it.clone(), usual_topic())).collect(),
+            less_replicated: SortedMap::new(),
             guessed_topics: None,
             narrowed: Vec::new(),
             input: Input::default(),
@@ -222,8 +224,24 @@ impl<'p> Draft<'p> {
         self.services.iter().flat_map(|service| service.env.values())
     }
 
+    /// Returns the text in which the programs may be configured: their variables, their commands, and the project's files.
+    pub fn configuration(&self) -> impl Iterator<Item = String> {
+        let commands = self.services.iter().map(|service| service.command.join(" "));
+        let files = project::texts().into_iter().map(|(text, _)| text);
+        self.settings().cloned().chain(commands).chain(files)
+    }
+
     pub fn supplied(&self, is_final: bool) -> Vec<Peer<'_>> {
         self.peers.supplied(&self.compose, is_final)
+    }
+
+    /// Leaves out the settings with which a server of the Compose file has failed. Returns true if it had any.
+    pub fn drop_settings(&mut self, server: &str, error: &str) -> bool {
+        let peer = self.supplied(false).into_iter().find(|peer| peer.name == server);
+        let name = peer.and_then(|peer| Some(peer.container?.name.clone()));
+        let container =
+            self.compose.servers.iter_mut().find(|own| Some(&own.name) == name.as_ref());
+        container.is_some_and(|container| container.drop_settings(error))
     }
 
     pub fn topic_count(&self) -> usize {
@@ -437,21 +455,23 @@ impl<'p> Draft<'p> {
                 service.groups.entry(group.to_owned()).or_default().insert(topic.to_owned());
             }
         }
-        for (name, topic) in &trial.history.setup.topics {
-            if !trial.plan.topics.contains_key(&**name) && !is_internal(name) {
-                self.topics
-                    .entry(name.to_string())
-                    .or_insert((topic.partitions.clamp(3, 12), topic.compacted));
+        for (name, created) in asked.created_topics.iter().filter(|(name, _)| !is_internal(name)) {
+            let topic = self.topics.entry(name.to_string()).or_insert_with(usual_topic);
+            if !self.narrowed.iter().any(|narrowed| **narrowed == **name) {
+                topic.partitions = created.partitions.unwrap_or(topic.partitions);
             }
+            topic.config = created.settings.clone().into_iter().collect();
+            let factor = created.replication_factor.filter(|own| *own < topic.replication_factor);
+            self.less_replicated.extend(factor.map(|factor| (name.to_string(), factor)));
         }
         used.into_iter()
             .filter(|it| !is_internal(it))
-            .for_each(|it| _ = self.topics.entry(it.to_owned()).or_insert((3, false)));
+            .for_each(|it| _ = self.topics.entry(it.to_owned()).or_insert_with(usual_topic));
     }
 
     /// Gives each input topic only as many partitions as the program assigns to itself.
     pub fn drop_unread_partitions(&mut self, trial: &Trial) {
-        for (name, (partitions, _)) in self.topics.iter_mut() {
+        for (name, TopicPlan { partitions, .. }) in self.topics.iter_mut() {
             let read = trial.history.events.iter().filter_map(|it| match it.kind.client()? {
                 ClientEvent::PositionSet { partition, .. } if partition.topic.as_str() == name => {
                     Some(partition.partition as u32 + 1)
@@ -563,6 +583,11 @@ impl<'p> Draft<'p> {
             Input::new(chains(&samples, &seeds, needs_order, self.guesses.links), needs_order);
         true
     }
+}
+
+/// Returns a topic about which the program says nothing. It has three replicas, as in production.
+pub(super) fn usual_topic() -> TopicPlan {
+    TopicPlan { partitions: 3, replication_factor: 3, replicas: None, config: Default::default() }
 }
 
 /// Parses formats that are written as `[TOPIC=]FORMAT[#MESSAGE]`.

@@ -8,6 +8,7 @@ use retrial_plan::{EventName, ServiceKind, TextTemplate, shortened};
 use retrial_types::SortedSet;
 use retrial_verdicts::{Trial, TrialEnd};
 
+use super::clusters::Lists;
 use super::draft::Draft;
 use super::plan::written;
 use super::probes::{SECOND, is_error};
@@ -31,6 +32,10 @@ impl Problem {
     /// Adds the program's first error from this second on. What that says is missing replaces the help.
     pub fn with_error(self, draft: &Draft<'_>, trial: &Trial, since: u64) -> Problem {
         let error = first_error(trial, since).or_else(|| first_error(trial, 0));
+        self.with_line(draft, trial, error)
+    }
+
+    fn with_line(self, draft: &Draft<'_>, trial: &Trial, error: Option<String>) -> Problem {
         let text = format!("{} {}", self.what, error.as_deref().unwrap_or_default()).to_lowercase();
         let has = |parts: &[&str]| parts.iter().any(|it| text.contains(it));
         let help = if has(&[
@@ -60,11 +65,25 @@ impl Problem {
             "the records need their schema: pass --schema FILE".into()
         } else if has(&["size of data received by"]) {
             "the keys are binary numbers: pass --schema key:int, or --schema key:long".into()
+        } else if let Some(set) = missing_setting(draft, &text) {
+            format!(
+                "if the server lacks that setting, pass --set {set}=VALUE, or add it to its `command` in the Compose file"
+            )
         } else {
             self.help
         };
         Problem { error: error.filter(|it| !self.what.contains(it)), help, ..self }
     }
+}
+
+/// Returns the key of the setting that an error seems to demand of a server, as in `wal_level must be logical`.
+fn missing_setting(draft: &Draft<'_>, error: &str) -> Option<String> {
+    let mut peers = draft.supplied(false).into_iter();
+    let server = peers.find(|peer| matches!(peer.handshake.protocol, Protocol::Server(_)))?;
+    let is_demand = ["must be", "requires", "not configured"].iter().any(|own| error.contains(own));
+    let mut words = error.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    let name = words.rfind(|word| word.trim_matches('_').contains('_')).filter(|_| is_demand)?;
+    Some(format!("servers.{}.config.{name}", server.name))
 }
 
 impl std::fmt::Display for Problem {
@@ -88,8 +107,20 @@ fn lines(trial: &Trial, since: u64) -> impl Iterator<Item = (&str, bool)> {
 
 /// Returns the program's first line that reports an error, with the innermost cause of its stack trace.
 pub(super) fn first_error(trial: &Trial, since: u64) -> Option<String> {
-    let mut rest =
-        lines(trial, since).filter(|it| it.1).map(|it| it.0).skip_while(|it| !is_error(it));
+    error_among(lines(trial, since).filter(|it| it.1).map(|it| it.0).collect())
+}
+
+/// A framework logs its settings and many warnings at its start, so a line with a severe level takes precedence.
+fn error_among(lines: Vec<&str>) -> Option<String> {
+    let has_level = |line: &str, levels: &[&str]| {
+        line.split(|letter: char| !letter.is_alphabetic())
+            .take(24)
+            .any(|word| levels.contains(&word))
+    };
+    let severe =
+        lines.iter().position(|line| has_level(line, &["ERROR", "FATAL", "SEVERE", "CRITICAL"]));
+    let other = || lines.iter().position(|line| is_error(line) && !has_level(line, &["INFO"]));
+    let mut rest = lines[severe.or_else(other)?..].iter().copied();
     let first = shortened(rest.next()?, 400);
     let next: Vec<_> = rest.filter(|it| !it.starts_with([' ', '\t'])).take(16).collect();
     let is_exception = |line: &&&str| {
@@ -237,14 +268,17 @@ pub(super) fn failed_program(draft: &Draft<'_>, trial: &Trial) -> String {
 }
 
 /// Fails unless each of several programs takes part in the work on the samples, under a name of its own.
-pub(super) fn require_pipeline(Draft { services, program, .. }: &Draft<'_>) -> Result<(), Problem> {
+pub(super) fn require_pipeline(draft: &Draft<'_>, trial: &Trial) -> Result<(), Problem> {
+    let Draft { services, program, .. } = draft;
     for (index, service) in services.iter().enumerate().filter(|_| services.len() > 1) {
         let (label, name) = (&service.label, service.name());
         if let Some(other) = services[..index].iter().find(|other| other.name() == name) {
             let what = format!("{} and {label} are both the group {name}", other.label);
             return Err(Problem::new(what, "give each its own group id, or check them separately"));
         }
-        let is_relay = service.groups.is_empty() && !service.written.is_empty();
+        let mut read = service.groups.values().flatten();
+        let is_relay =
+            !service.written.is_empty() && read.all(|topic| service.written.contains(topic));
         if service.group.is_none() && !is_relay && (index > 0 || program.request.is_none()) {
             let what = match Vec::from_iter(service.groups.values().flatten().cloned())
                 .join(" and ")
@@ -254,13 +288,38 @@ pub(super) fn require_pipeline(Draft { services, program, .. }: &Draft<'_>) -> R
                 }
                 topics => format!("no sample leads to a record in {topics}, which {label} reads"),
             };
-            return Err(Problem::new(
-                what,
-                "pass input for it with --records or --request, or select the others with --service",
+            let help = "pass input for it with --records or --request, or select the others with --service";
+            let own = trial.history.events.iter().filter(|event| *event.node == *service.machine);
+            let lines = own.filter_map(|event| match event.kind.program()? {
+                ProgramEvent::Printed { line } => Some(&**line),
+                _ => None,
+            });
+            return Err(Problem::new(what, help).with_line(
+                draft,
+                trial,
+                error_among(lines.collect()),
             ));
         }
     }
     Ok(())
+}
+
+/// Fails if the programs use two Kafka clusters.
+pub(super) fn require_one_cluster(draft: &Draft<'_>) -> Result<(), Problem> {
+    let brokers = Vec::from_iter(draft.peers.speaking(Protocol::Kafka));
+    let lists = (brokers.len() > 1).then(|| Lists::of(draft.configuration()));
+    let Some([one, other]) =
+        lists.and_then(|lists| lists.separate(&brokers)).map(|two| two.map(written))
+    else {
+        return Ok(());
+    };
+    Err(Problem::new(
+        format!("the program uses two Kafka clusters, {one} and {other}, and a trial has only one"),
+        format!(
+            "if those are brokers of one cluster, or if its topics in the two have different names, pass \
+             --set 'cluster.names=[\"{one}\", \"{other}\"]'"
+        ),
+    ))
 }
 
 /// Fails if the program needs a peer that Retrial cannot supply.
@@ -303,9 +362,9 @@ pub(super) fn unused_responses(draft: &Draft<'_>, trial: &Trial) -> Vec<String> 
         .collect()
 }
 
-/// Returns what Retrial has supplied, and where it took that from.
-pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
-    let mut notes = draft.notes.clone();
+/// Returns what stands at the address of each peer that Retrial has supplied.
+fn supplied_peers(draft: &Draft<'_>) -> Vec<String> {
+    let mut notes = Vec::new();
     for peer in draft.supplied(true) {
         let mut parts = vec![match peer.handshake.protocol {
             Protocol::Server(kind) => kind.to_string(),
@@ -325,6 +384,8 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
         parts.extend(
             peer.container.map(|it| format!("service {} of {}", it.name, draft.compose.file)),
         );
+        let settings = peer.container.into_iter().flat_map(|container| &container.settings);
+        parts.extend(settings.map(|(name, _)| format!("with its {name}")));
         let init = draft.init(&peer);
         parts
             .extend((!init.is_empty()).then(|| format!("initialised from {}", init.join(" and "))));
@@ -341,6 +402,13 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
             parts.join(", ")
         ));
     }
+    notes
+}
+
+/// Returns what Retrial has supplied, and where it took that from.
+pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
+    let mut notes = draft.notes.clone();
+    notes.extend(supplied_peers(draft));
     for (index, chain) in draft.input.chains.iter().enumerate() {
         let fields = draft
             .input
@@ -363,7 +431,7 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
             let origins = chain.origins();
             notes.push(match chain.samples.len() {
                 1 if draft.input.late().is_some() => format!("Each {entity} of {origins} gets two records in one window, one 1,000 s later, and a late one"),
-1 => format!("Each {entity} of {origins} gets {} records", samples.len()),
+                1 => format!("Each {entity} of {origins} gets {} records", samples.len()),
                 _ => format!("Every other {entity} of {origins} gets its first record again"),
             });
         }
@@ -392,6 +460,9 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
     let error = draft.input.lasting_error();
     notes.extend(error.map(|it| format!("Even without faults it prints `{}`", shortened(it, 300))));
     notes.extend(unvaried(draft));
+    notes.extend((draft.program.samples.is_empty() && draft.has_group()).then(|| {
+        "The records are made up. If the program treats yours differently, pass them with --records".into()
+    }));
     for service in &draft.services {
         let (label, name, is_only) = (&service.label, service.name(), draft.services.len() == 1);
         notes.extend(
@@ -436,8 +507,21 @@ pub(super) fn gaps(draft: &Draft<'_>) -> Vec<String> {
                 .into(),
         );
     }
+    for container in draft.supplied(true).iter().filter_map(|peer| peer.container) {
+        let (name, left_out) = (&container.name, container.left_out.join(", "));
+        gaps.extend(
+            (!left_out.is_empty())
+                .then(|| format!("these settings of {name} in {}: {left_out}", draft.compose.file)),
+        );
+    }
+    gaps.extend(draft.less_replicated.iter().map(|(topic, factor)| {
+        format!("the replication factor of {factor} with which the program creates {topic}")
+    }));
     gaps.extend(draft.narrowed.iter().map(|it| {
-        format!("the partitions of {it} from {} on (it never reads them)", draft.topics[it].0)
+        format!(
+            "the partitions of {it} from {} on (it never reads them)",
+            draft.topics[it].partitions
+        )
     }));
     gaps
 }

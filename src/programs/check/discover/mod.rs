@@ -16,10 +16,11 @@
 //! | `topics` | guesses the topics that a program never asks for |
 //! | `samples`, `variants`, `probes` | reads the samples, renames their ids, and finds out which of those may change |
 //! | `streams` | recognizes stream processors, and plans their event time |
-//! | `peers` | derives services and servers from handshakes |
+//! | `peers`, `clusters` | derives services and servers from handshakes, and notices a second cluster |
 //! | `draft`, `plan` | all that is known, and its plan |
 //! | `explain` | the notes of the report, and the errors |
 
+mod clusters;
 mod draft;
 mod explain;
 mod peers;
@@ -130,7 +131,7 @@ impl Search<'_> {
         self.link_samples()?;
         let unused = explain::unused_responses(&self.draft, &trial);
         self.draft.notes.extend(unused);
-        explain::require_pipeline(&self.draft)?;
+        explain::require_pipeline(&self.draft, &trial)?;
         if !self.draft.has_group() {
             return load(&self.draft, Purpose::Check).map(drop);
         }
@@ -155,7 +156,11 @@ impl Search<'_> {
                 service.alone = Some("its group id has its host name");
             }
         }
-        self.fail_peers()?;
+        let is_alone = self.draft.services.iter().all(|service| service.alone.is_some());
+        let is_known = is_alone && self.draft.guessed_topics.is_none();
+        if !is_known || !self.draft.supplied(false).is_empty() {
+            self.fail_peers()?;
+        }
         (self.progress)("making serial runs", 3);
         if self.draft.services.iter().any(|service| service.alone.is_none()) {
             let local = with_local_state(&self.draft)?;
@@ -389,8 +394,17 @@ impl Search<'_> {
         draft.learn_kafka(&trial, &asked);
         let is_void = draft.peers.learn(&asked, &plan, &draft.compose)
             || matches!(purpose, Purpose::Probes(start) if has_waited(&trial, &first, start));
+        if draft.peers.handshakes != before.handshakes {
+            explain::require_one_cluster(draft)?;
+        }
         match (&trial.end, asked.failed_handshake) {
             _ if is_void => Ok(None),
+            // The installed server may be another version than the image, or lack a library.
+            (TrialEnd::SetupFailed { client, what, output }, _)
+                if draft.drop_settings(client, &format!("{what} {}", output.join(" "))) =>
+            {
+                Ok(None)
+            }
             (_, Some(why)) => {
                 Err(Problem::new(why.replace("`env`", "--env"), "").with_error(draft, &trial, 0))
             }
@@ -430,12 +444,21 @@ impl Search<'_> {
 
 /// Returns the plan of a draft, validated and with its files read. The user has not written it, so an error has no place in it.
 fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
-    let loaded = Scenario::load(
-        &draft.name(),
-        "draft.scenario.toml",
-        &to_toml(&plan::plan(draft, purpose)),
-        &draft.program.overrides,
-    );
+    let text = to_toml(&plan::plan(draft, purpose));
+    let load = |overrides: &[String]| {
+        Scenario::load(&draft.name(), "draft.scenario.toml", &text, overrides)
+    };
+    let given = draft.program.overrides.iter().filter_map(|set| applicable(draft, purpose, set));
+    let given = Vec::from_iter(given);
+    // One may be about a server that has not shown yet. One that never applies is an error of the check.
+    let loaded = load(&given).or_else(|_| {
+        let mut valid = Vec::new();
+        for set in given {
+            valid.push(set);
+            valid.truncate(valid.len() - usize::from(load(&valid).is_err()));
+        }
+        load(&valid)
+    });
     let mut plan = loaded.map(|it| Arc::unwrap_or_clone(it.plan)).map_err(|problems| {
         let first = problems.findings().next().expect("an error has a problem");
         Problem::new(first.message, first.help.unwrap_or_default())
@@ -444,6 +467,30 @@ fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
         .resolve(&mut plan)
         .map_err(|why| Problem::new(why, ""))?;
     Ok(plan)
+}
+
+/// Returns a value of `--set` as it applies to a trial of the discovery; `None` if it is about the input or the schedule, which
+/// the discovery has its own of.
+fn applicable(draft: &Draft<'_>, purpose: Purpose, set: &str) -> Option<String> {
+    const OF_SYSTEM: [&str; 9] = [
+        "cluster.",
+        "topics.",
+        "servers.",
+        "services.",
+        "security.",
+        "setup.",
+        "network.",
+        "run.tune-runtimes",
+        "run.timer-slack",
+    ];
+    let of_program = set.strip_prefix("groups.").and_then(|rest| rest.split_once(".env."));
+    match (purpose, of_program, &draft.services[..]) {
+        (Purpose::Probes(_), Some((_, variable)), [only]) => {
+            Some(format!("producers.{}.env.{variable}", only.machine))
+        }
+        (Purpose::Check, ..) | (_, Some(_), _) => Some(set.to_owned()),
+        _ => OF_SYSTEM.iter().any(|table| set.starts_with(table)).then(|| set.to_owned()),
+    }
 }
 
 /// True if the machine has written anything but logs and caches.

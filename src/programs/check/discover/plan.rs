@@ -2,13 +2,13 @@
 
 use retrial_host::Protocol;
 use retrial_plan::{
-    Action, CallerPlan, ClusterPlan, ConfigMap, ContractPlan, Controllers, Discovery, EffectPlan,
-    End, Format, GroupPlan, HTTPS_PORT, Irregularity, NodeRef, Observable, Paths, Plan,
-    ProducerPlan, RoutePlan, SMTPS_PORT, SchemaPlan, ServerKind, ServerPlan, ServiceKind,
-    ServicePlan, Span, SpanRange, Start, TextTemplate, TopicPlan, Trigger,
+    Action, CallerPlan, ClusterPlan, ContractPlan, Controllers, Discovery, EffectPlan, End, Format,
+    GroupPlan, HTTPS_PORT, Irregularity, NodeRef, Observable, Paths, Plan, ProducerPlan, RoutePlan,
+    SMTPS_PORT, SchemaPlan, ServerKind, ServerPlan, ServiceKind, ServicePlan, Span, SpanRange,
+    Start, TextTemplate, TopicPlan, Trigger,
 };
 
-use super::draft::Draft;
+use super::draft::{Draft, usual_topic};
 use super::peers::{Address, Peer};
 use super::probes::Templates;
 use super::samples::{LITERAL_BRACE, Sample};
@@ -172,29 +172,20 @@ impl Builder<'_> {
     }
 
     fn topics(&mut self) {
-        let topic = |partitions, replication_factor| TopicPlan {
-            partitions,
-            replication_factor,
-            replicas: None,
-            config: ConfigMap::new(),
-        };
         let topics = &mut self.plan.topics;
-        for (name, &(partitions, is_compacted)) in self.draft.topics.iter() {
-            let config = is_compacted
-                .then(|| ("cleanup.policy".into(), "compact".into()))
-                .into_iter()
-                .collect();
-            topics.insert(name.clone(), TopicPlan { config, ..topic(partitions, 3) });
-        }
+        topics.extend(self.draft.topics.clone());
         if topics.is_empty() {
-            topics.insert(UNUSED.into(), topic(3, 3));
+            topics.insert(UNUSED.into(), usual_topic());
         }
         for name in
             self.draft.guessed_topics.iter().flatten().filter(|_| self.purpose != Purpose::Check)
         {
             // Kafka rejects names that differ only in `.` and `_`.
             if topics.keys().all(|taken| taken.replace('.', "_") != name.replace('.', "_")) {
-                topics.insert(name.clone(), topic(1, 2));
+                topics.insert(
+                    name.clone(),
+                    TopicPlan { partitions: 1, replication_factor: 2, ..usual_topic() },
+                );
             }
         }
     }
@@ -215,6 +206,8 @@ impl Builder<'_> {
             .chain(self.draft.services.iter().flat_map(|service| &service.command))
             .filter(|_| kind == ServerKind::Mongodb);
         let replica_set = uris.find_map(|uri| uri.split_once("replicaSet=")?.1.split('&').next());
+        let mut config = peer.container.map(|own| own.settings.clone()).unwrap_or_default();
+        config.extend(replica_set.map(|name| ("replSet".into(), name.into())));
         let init = self.draft.init(peer);
         let copies = self.draft.input.copies(matches!(self.purpose, Purpose::Probes(_)));
         let server = ServerPlan {
@@ -230,7 +223,7 @@ impl Builder<'_> {
                 .collect(),
             init: Paths(init),
             env,
-            config: replica_set.map(|name| ("replSet".into(), name.into())).into_iter().collect(),
+            config,
             ..ServerPlan::default()
         };
         self.plan.servers.insert(peer.name.clone(), server);

@@ -326,6 +326,9 @@ impl Input {
         let own: Vec<SortedSet<_>> = own.collect();
         let (mut last_work, mut failure) = (None, None);
         self.stream = Stream::of(trial);
+        // A program's only output is its work, even if it is named like a log.
+        let outputs = trial.history.events.iter().filter(|event| event.at >= start * SECOND);
+        let has_only_logs = !outputs.filter_map(|event| event.kind.output()).any(looks_like_work);
         for event in &trial.history.events {
             let Some(current) = probes.iter().rposition(|it| it.at * SECOND <= event.at) else {
                 continue;
@@ -355,7 +358,9 @@ impl Input {
             else {
                 continue;
             };
-            let is_work = looks_like_work(output) && !matches!(output.change, Change::Rejected(_));
+            let is_work = (looks_like_work(output)
+                || (has_only_logs && output.medium == Medium::File))
+                && !matches!(output.change, Change::Rejected(_));
             if !is_idle {
                 let Probe { id, step, .. } = probes[current];
                 all.entry(id).or_default().add_step(step, output, is_work);

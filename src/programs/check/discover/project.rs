@@ -4,12 +4,13 @@
 #![allow(clippy::disallowed_methods, reason = "these are the user's files")]
 
 use std::{
+    collections::VecDeque,
     fs,
     io::Read as _,
     path::{Path, PathBuf},
 };
 
-use retrial_plan::{Command, Environment, SchemaPlan, ServerKind};
+use retrial_plan::{Command, ConfigMap, Environment, SchemaPlan, ServerKind};
 use retrial_scenario::{ComposeFile, Variables, below_current_directory};
 use serde_yaml_ng::Value;
 
@@ -25,6 +26,39 @@ const IMAGES: [(ServerKind, &[&str]); 4] = [
 ];
 /// The images of tools for those servers.
 const TOOLS: [&str; 5] = ["express", "exporter", "commander", "insight", "postgrest"];
+
+/// Words in the names of a server's settings that a scenario does not take over. They describe the container, or are needed to
+/// observe the server.
+const OWN_SETTINGS: [&str; 18] = [
+    "user",
+    "ssl",
+    "tls",
+    "port",
+    "bind",
+    "listen",
+    "socket",
+    "dir",
+    "datadir",
+    "dbpath",
+    "file",
+    "daemonize",
+    "fork",
+    "bin",
+    "replicaof",
+    "slaveof",
+    "loadmodule",
+    "command",
+];
+/// Parts of the names of those that may be secrets.
+const SECRETS: [&str; 9] =
+    ["pass", "pwd", "auth", "secret", "token", "cred", "conninfo", "acl", "keyfile"];
+
+/// The most entries of directories that are searched for configuration, the extensions of its files, and the directories to skip.
+const MAX_ENTRIES: usize = 5_000;
+const SOURCES: [&str; 5] = ["go", "py", "js", "ts", "java"];
+const SETTINGS: [&str; 9] =
+    ["yaml", "yml", "toml", "env", "ini", "properties", "json", "conf", "sh"];
+const DEPENDENCIES: [&str; 4] = ["node_modules", "vendor", "target", "site-packages"];
 
 /// What a Compose file says.
 #[derive(Default)]
@@ -54,9 +88,28 @@ pub(super) struct Container {
     pub env: Environment,
     /// What is mounted in docker-entrypoint-initdb.d, in the order in which it runs.
     pub init: Vec<String>,
+    /// The options of its command.
+    pub settings: ConfigMap,
+    /// The names of its other options, and its configuration files.
+    pub left_out: Vec<String>,
 }
 
 impl Container {
+    /// Leaves out the settings that an error of its server names or, if it names none, all. Returns true if it had any.
+    pub fn drop_settings(&mut self, error: &str) -> bool {
+        let error = error.replace('-', "_");
+        let is_named = |name: &str, value: &str| {
+            error.contains(&name.replace('-', "_")) || error.contains(&format!("\"{value}\""))
+        };
+        let names_any = self.settings.iter().any(|(name, value)| is_named(name, value));
+        let (dropped, kept): (ConfigMap, _) = std::mem::take(&mut self.settings)
+            .into_iter()
+            .partition(|(name, value)| !names_any || is_named(name, value));
+        self.settings = kept;
+        self.left_out.extend(dropped.keys().cloned());
+        !dropped.is_empty()
+    }
+
     pub fn is_at(&self, (host, port): &(String, u16)) -> bool {
         self.hosts.iter().any(|it| it.eq_ignore_ascii_case(host))
             || (host == "localhost" && self.published.contains(port))
@@ -80,6 +133,89 @@ pub(super) fn read_all(path: &Path, depth: u8) -> String {
         fs::read_dir(path).into_iter().flatten().flatten().take(if depth > 0 { 200 } else { 0 });
     read(path)
         .unwrap_or_else(|_| entries.map(|it| read_all(&it.path(), depth - 1) + "\n").collect())
+}
+
+/// Returns the text of each source or configuration file in and below the current directory, and whether it is source code.
+pub(super) fn texts() -> Vec<(String, bool)> {
+    let (mut queue, mut seen, mut all) = (VecDeque::from([PathBuf::from(".")]), 0, Vec::new());
+    while let Some(directory) = queue.pop_front().filter(|_| seen < MAX_ENTRIES) {
+        let mut entries: Vec<_> = fs::read_dir(directory).into_iter().flatten().flatten().collect();
+        entries.sort_by_key(fs::DirEntry::file_name);
+        seen += entries.len();
+        for entry in entries {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let kind = name.rsplit_once('.').map_or("", |(_, extension)| extension);
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                let is_own = !name.starts_with('.') && !DEPENDENCIES.contains(&&*name);
+                queue.extend(is_own.then(|| entry.path()));
+            } else if (SOURCES.contains(&kind) || SETTINGS.contains(&kind))
+                && !name.contains("_test.")
+            {
+                let text = read(&entry.path()).ok();
+                let text = text.filter(|text| !text.lines().any(|line| line == "scenario = 1"));
+                all.extend(text.map(|text| (text, SOURCES.contains(&kind))));
+            }
+        }
+    }
+    all
+}
+
+/// Returns the options in the command of a server, and the names of those that a scenario does not take over.
+///
+/// They are written as `-c NAME=VALUE`, `--NAME=VALUE`, `--NAME VALUE...` or `--NAME`.
+fn settings(command: &[String]) -> (ConfigMap, Vec<String>) {
+    let (mut settings, mut left_out) = (ConfigMap::new(), Vec::new());
+    if command
+        .windows(2)
+        .any(|pair| pair[0].ends_with("sh") && pair[1] == "-c" && !pair[0].ends_with(".sh"))
+    {
+        return (settings, vec!["the options in its shell command".into()]);
+    }
+    // Redis also accepts an option with its value in one argument.
+    let command = command
+        .iter()
+        .flat_map(|word| word.splitn(if word.starts_with("--") { 2 } else { 1 }, ' '));
+    for words in Vec::from_iter(command).chunk_by(|_, next| !next.starts_with('-')) {
+        let rest = words[1..].join(" ");
+        let (name, value) = match (words[0].strip_prefix("--"), words[0]) {
+            (Some(option), _) => option.split_once('=').unwrap_or((option, &rest)),
+            (_, "-c") => rest.split_once('=').unwrap_or((&rest, "")),
+            (_, short) if short.starts_with('-') => {
+                // The value may follow at once, and be a password.
+                left_out.push(short.chars().take(2).collect());
+                continue;
+            }
+            // The executable, and perhaps a configuration file.
+            _ => {
+                left_out.extend(
+                    words.iter().filter(|word| is_configuration(word)).map(ToString::to_string),
+                );
+                continue;
+            }
+        };
+        // A name with a dot is an application's own, and only a plain value is unlikely to be a secret.
+        let is_plain = |text: &str, others: &str| {
+            text.len() <= 64
+                && text.chars().all(|own| own.is_ascii_alphanumeric() || others.contains(own))
+        };
+        let lower = name.to_lowercase();
+        if !(is_plain(name, "_-") && is_plain(value, "_-,. "))
+            || lower.split(['_', '-']).any(|word| OWN_SETTINGS.contains(&word))
+            || SECRETS.iter().any(|part| lower.contains(part))
+        {
+            left_out.push(name.to_owned());
+        } else {
+            // Redis turns snapshots off with an empty argument.
+            let is_flag = value.is_empty() && words.len() == 1;
+            settings.insert(name.to_owned(), if is_flag { "true" } else { value }.to_owned());
+        }
+    }
+    (settings, left_out)
+}
+
+fn is_configuration(path: &str) -> bool {
+    let path = path.split(':').next().unwrap_or(path);
+    [".conf", ".cnf", "conf.d"].iter().any(|ending| path.ends_with(ending))
 }
 
 /// Returns the Compose file of the current directory, or of a parent within the same repository.
@@ -232,8 +368,20 @@ impl Reader {
                     .map(|(source, target)| (target.to_owned(), source.to_owned())),
                 None => self.text(&it["target"]).zip(self.text(&it["source"])),
             });
-        let mut mounts: Vec<_> =
-            mounts.filter(|it| it.0.starts_with("/docker-entrypoint-initdb.d")).collect();
+        let (mut mounts, others): (Vec<_>, Vec<_>) =
+            mounts.partition(|(target, _)| target.starts_with("/docker-entrypoint-initdb.d"));
+        let (settings, mut left_out) = settings(&self.file.command(service).unwrap_or_default());
+        let files = others.into_iter().filter(|(target, _)| is_configuration(target));
+        left_out.extend(files.map(|(_, source)| source));
+        // Bitnami's images take their settings from such variables.
+        let variables = self.file.environment(service).into_keys();
+        left_out.extend(variables.filter(|name| {
+            let is_of_login = ["PASS", "USER", "DATABASE"].iter().any(|part| name.contains(part));
+            (name.starts_with("POSTGRESQL_")
+                || name.starts_with("REDIS_")
+                || name.contains("_EXTRA_"))
+                && !is_of_login
+        }));
         mounts.sort();
         let init = mounts
             .iter()
@@ -246,6 +394,8 @@ impl Reader {
             published: published.collect(),
             env: self.environment(name, service).unwrap_or_default(),
             init: init.map(|it| it.display().to_string()).collect(),
+            settings,
+            left_out,
         })
     }
 }
@@ -279,6 +429,43 @@ pub(super) fn embed_if_elsewhere(schema: &mut SchemaPlan) -> Result<(), String> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_options_of_a_server_are_its_settings_unless_they_are_secret_or_describe_the_container() {
+        let of = |line: &str| {
+            let (settings, left_out) = settings(&shlex::split(line).unwrap());
+            let settings = settings.iter().map(|(name, value)| format!("{name}={value}"));
+            format!("{}; {}", Vec::from_iter(settings).join(","), left_out.join(","))
+        };
+        assert_eq!(
+            of("postgres -c wal_level=logical --fsync=off -p 5433"),
+            "wal_level=logical,fsync=off; -p"
+        );
+        assert_eq!(
+            of("redis-server /etc/redis.conf --save 60 1 --requirepass hunter2"),
+            "save=60 1; /etc/redis.conf,requirepass"
+        );
+        assert_eq!(
+            of("--skip-name-resolve --bind-address=0.0.0.0"),
+            "skip-name-resolve=true; bind-address"
+        );
+        assert_eq!(
+            of(
+                "docker-entrypoint.sh postgres -c app.jwt=hunter2 -c 'primary_conninfo=password=hunter2'"
+            ),
+            "; app.jwt,primary_conninfo"
+        );
+        assert_eq!(
+            of(
+                "redis-server '--appendonly yes' '--masterauth hunter2' --notify-keyspace-events KEA"
+            ),
+            "appendonly=yes,notify-keyspace-events=KEA; masterauth"
+        );
+        assert_eq!(
+            of("sh -c 'redis-server --requirepass=hunter2'"),
+            "; the options in its shell command"
+        );
+    }
 
     #[test]
     fn a_compose_file_gives_the_environment_and_the_servers() {

@@ -378,7 +378,9 @@ fn ids(samples: &[Sample]) -> (Vec<Vec<Word>>, usize) {
         let names = [""].into_iter().chain(key).chain(sample.headers.iter().map(|it| &*it.0));
         for (part, (text, name)) in sample.texts().zip(names).enumerate() {
             if !text.contains("{i%") {
-                all.extend(words(text, name, (index, part)));
+                let schema = embedded_schema(text);
+                let own = words(text, name, (index, part)).into_iter();
+                all.extend(own.filter(|word| !schema.contains(&word.range.start)));
             }
         }
     }
@@ -402,6 +404,18 @@ fn ids(samples: &[Sample]) -> (Vec<Vec<Word>>, usize) {
     }
     let likely = ids.iter().filter(|it| it[0].rank() <= 4).count();
     (ids, likely)
+}
+
+/// Returns where a JSON text describes its own type, in an object named `schema`. The names in that are no ids.
+fn embedded_schema(text: &str) -> Range<usize> {
+    let range = || {
+        let rest = text.split_once("\"schema\"")?.1.trim_start().strip_prefix(':')?;
+        let mut values = serde_json::Deserializer::from_str(rest).into_iter::<serde_json::Value>();
+        values.next()?.ok().filter(serde_json::Value::is_object)?;
+        let start = text.len() - rest.len();
+        Some(start..start + values.byte_offset())
+    };
+    range().unwrap_or_default()
 }
 
 /// Returns the words of a text, without the names of its fields. `name` is that of the whole text.
@@ -660,6 +674,13 @@ mod tests {
             format!(r#"{{"id":"o-1","org_id":"5894300","token":"{token}","ref":"https://shop"}}"#);
         let expected = sample.replace("o-1", "o-{pass+2000}");
         assert_eq!(first(&[("o-1", &sample)], ""), [format!("o-{{pass+2000}} {expected}")]);
+    }
+
+    #[test]
+    fn the_name_of_an_embedded_schema_is_no_id() {
+        let sample = r#"{"schema": {"type": "struct", "name": "order"}, "payload": {"id": "o-1"}}"#;
+        let expected = sample.replace("o-1", "o-{pass+2000}");
+        assert_eq!(first(&[("o-1", sample)], ""), [format!("o-{{pass+2000}} {expected}")]);
     }
 
     #[test]

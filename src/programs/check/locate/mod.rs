@@ -29,6 +29,7 @@ use retrial_verdicts::{Trial, Verdict, Violation};
 
 use crate::locate::moments::{Moment, Role, moments};
 use crate::locate::sources::Sources;
+pub(crate) use crate::locate::sources::has_sources;
 pub use crate::locate::stacks::Stack;
 
 /// The state of a program at the moment of a violation.

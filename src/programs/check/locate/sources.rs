@@ -210,6 +210,11 @@ impl Tree {
     }
 }
 
+/// True if there is a source file in or below this directory, other than those of libraries.
+pub(crate) fn has_sources(folder: &Path) -> bool {
+    !Tree::of(&Path::new(".").join(folder)).sources.is_empty()
+}
+
 /// Returns a path relative to the current directory, unless the two have only the root in common.
 fn shown(file: &Path) -> String {
     let file = file.canonicalize().unwrap_or_else(|_| file.to_owned());

@@ -3,7 +3,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "no trial depends on these files")]
 
-use std::{env, fs, path::Path};
+use std::{collections::BTreeSet, env, fs, path::Path, sync::Arc};
 
 use retrial_attribution::{FinalLogs, Recording};
 use retrial_history::History;
@@ -47,10 +47,11 @@ pub(super) fn save_serial<'t>(
     plan: &Plan,
     names: &[String],
     runs: impl FnOnce() -> [&'t Trial; 3],
+    after_restart: impl FnOnce() -> BTreeSet<Arc<str>>,
 ) -> Option<String> {
     save("serial", || {
         let runs = runs().map(|run| recording(&run.history, &run.plan));
-        json!({ "plan": plan.with_references(), "names": names, "planted": planted_ids(plan), "runs": runs })
+        json!({ "plan": plan.with_references(), "names": names, "planted": planted_ids(plan), "runs": runs, "after_restart": after_restart() })
     })
 }
 

@@ -3,7 +3,12 @@
 mod commands;
 mod late;
 
-use std::{cell::RefCell, ops::Deref, sync::Arc, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    ops::Deref,
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::future::LocalBoxFuture;
 use retrial_apache::{Apache, add_apache_kafka};
@@ -27,6 +32,7 @@ pub(super) use self::{
 };
 use super::attribute::Attributor;
 use super::waiting::{Clients, IDLE_TIMEOUT_KEY, Waiting};
+use super::watch::{Deadline, count_simulated};
 use crate::{
     Inspection, Inspector, Observations, Probes, Programs, Servers, add_callers, read_state,
 };
@@ -42,6 +48,7 @@ pub(super) struct Surroundings {
     pub late: Option<LateServers>,
     pub inspector: Option<Arc<Inspector>>,
     pub attributor: Option<Arc<Attributor>>,
+    pub deadline: Deadline,
 }
 
 /// What a trial has revealed about them, apart from its history.
@@ -110,6 +117,9 @@ struct Real {
     scope: Option<Scope>,
     /// Present if this is a discovery that may add servers.
     late: Option<LateServers>,
+    deadline: Deadline,
+    /// How much of the trial's time is in [`simulated_time`](crate::simulated_time).
+    counted: Cell<Instant>,
 }
 
 impl Real {
@@ -117,7 +127,7 @@ impl Real {
         machines: &Machines,
         plan: &Arc<Plan>,
         seed: u64,
-        Surroundings { sinks, stage, tuning, late, inspector, attributor }: Surroundings,
+        Surroundings { sinks, stage, tuning, late, inspector, attributor, deadline }: Surroundings,
         tail: Duration,
     ) -> Result<Real, SetupError> {
         let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
@@ -151,6 +161,8 @@ impl Real {
             apache,
             scope,
             late,
+            deadline,
+            counted: Cell::default(),
         })
     }
 
@@ -161,7 +173,14 @@ impl Real {
 
 impl Host for Real {
     fn check_setup(&self, driver: &Driver<'_>, is_final: bool) -> Ended<()> {
+        let now = driver.world.now();
+        count_simulated(now.since(self.counted.replace(now)));
+        self.with(driver).waiting().await_sleeper(&driver.machines);
         self.with(driver).check_setup(is_final)
+    }
+
+    fn is_out_of_time(&self) -> bool {
+        self.deadline.has_passed()
     }
 
     fn lingers(&self, driver: &Driver<'_>, phase: Phase) -> bool {
@@ -187,7 +206,7 @@ impl Host for Real {
     fn record_pending(&self, driver: &Driver<'_>) {
         let (waiting, machines) = (self.clients.with(&driver.progress), &driver.machines);
         waiting.idle_events(machines).into_iter().for_each(|event| driver.record(event));
-        for (node, event) in waiting.unseen_retries(machines) {
+        for (node, event) in [waiting.pauses(machines), waiting.unseen_retries(machines)].concat() {
             machines.record(&node, None, event);
         }
     }

@@ -23,6 +23,7 @@ use super::serial::{Learnt, Specs, learnt};
 use super::{
     attribute::Attributor,
     snapshot::{Snapshot, snapshot},
+    watch::Deadline,
 };
 use crate::{Inspected, Inspection, Inspector, Observations};
 
@@ -46,9 +47,10 @@ fn run(
 }
 
 /// Like [`run_trial`], and also returns what the real programs asked of their environment.
-pub fn run_observed(plan: &Arc<Plan>, seed: u64) -> (Trial, Observations) {
+pub fn run_observed(plan: &Arc<Plan>, seed: u64, deadline: Deadline) -> (Trial, Observations) {
+    let mode = Mode { deadline, ..Mode::default() };
     let (trial, _, observations) =
-        run_on_new_thread(plan, None, seed, WorldOptions::default(), Mode::default());
+        run_on_new_thread(plan, None, seed, WorldOptions::default(), mode);
     (trial, observations)
 }
 
@@ -152,6 +154,7 @@ struct Mode {
     stage: Stage,
     late: Option<LateServers>,
     inspector: Option<Arc<Inspector>>,
+    deadline: Deadline,
 }
 
 fn spawn(
@@ -159,7 +162,7 @@ fn spawn(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    Mode { specs, caches, schedule, is_traced, snapshot, stage, late, inspector }: Mode,
+    Mode { specs, caches, schedule, is_traced, snapshot, stage, late, inspector, deadline }: Mode,
 ) -> (Trial, Vec<Message>, Observations) {
     let tuning = Tuning::new(plan, caches).map_err(|error| ("trial".into(), error.to_string()));
     on_new_thread(plan, seed, || {
@@ -173,7 +176,15 @@ fn spawn(
         let stage = snapshot.as_ref().map_or(Ok(stage), |snapshot| snapshot.begin(&recorder));
         let surroundings = stage.and_then(|stage| {
             let (sinks, attributor) = (Prepared::new(plan)?, attributor.clone());
-            Ok(Surroundings { sinks, stage, tuning: tuning?, late, inspector, attributor })
+            Ok(Surroundings {
+                sinks,
+                stage,
+                tuning: tuning?,
+                late,
+                inspector,
+                attributor,
+                deadline,
+            })
         });
         let seen = RefCell::<Seen>::default();
         let drive =

@@ -11,12 +11,12 @@ use std::{
 
 use retrial_attribution::{Inconclusive, SerialRun, Spec, propose};
 use retrial_env::WallTime;
-use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
+use retrial_history::{Breach, ClientEvent, Medium, PROGRAM_FAILED, ProgramEvent};
 use retrial_model::Model;
 use retrial_plan::payloads::Generator;
 use retrial_plan::{
-    Action, ConfigMap, ContractPlan, Plan, ProducerPlan, RunPlan, ServicePlan, Span, SpanRange,
-    Start, Trigger,
+    Action, ChaosFault, ConfigMap, ContractPlan, End, NodeRef, Plan, ProducerPlan, RunPlan,
+    ServicePlan, Span, SpanRange, Start, Trigger, Victim,
 };
 use retrial_processes::StartCaches;
 use retrial_schemas::Schemas;
@@ -130,17 +130,19 @@ fn training_plan(plan: &Plan) -> Plan {
     plan
 }
 
+/// Returns the number of records and requests in the serial runs of these groups and callers.
+fn input_count(plan: &Plan, names: &[String]) -> u64 {
+    let simulated = plan.producers.values().filter(|producer| !producer.is_program());
+    let callers = names.iter().filter_map(|name| plan.callers.get(name));
+    simulated.map(|producer| producer.records).chain(callers.map(|caller| caller.requests)).sum()
+}
+
 fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
-    let failed = |why: String| Learnt {
-        specs: names
-            .iter()
-            .map(|name| (name.clone(), Arc::new(Spec::failed(why.clone()))))
-            .collect(),
-        ..Learnt::default()
+    let failed = |why: String| {
+        let specs = names.iter().map(|name| (name.clone(), Arc::new(Spec::failed(why.clone()))));
+        Learnt { specs: specs.collect(), ..Learnt::default() }
     };
-    let records = plan.producers.values().filter(|it| !it.is_program()).map(|it| it.records);
-    let requests = names.iter().filter_map(|name| plan.callers.get(name)).map(|it| it.requests);
-    let inputs: u64 = records.chain(requests).sum();
+    let inputs = input_count(plan, names);
     if inputs > MAX_RECORDS {
         return failed(format!(
             "a serial run has at most {MAX_RECORDS} records, not {inputs}. Send fewer, or declare an `effect`"
@@ -184,6 +186,11 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         };
         let second = LazyCell::new(|| trial(plan, true, (silence.mul_f64(1.3), tail), &caches));
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
+        let after_restart = LazyCell::new(|| {
+            let (order, delay) = (order(plan, false), Duration::ZERO);
+            let schedule = Schedule { order, delay, silence, tail };
+            read_after_restart(&first, |plan| run(plan, 1, schedule, None, caches.clone()))
+        });
         let (mut all, mut inconclusive) = (Specs::new(), Vec::new());
         for name in names {
             let read = |trial: &Trial| SerialRun::of(&recording(&trial.history, plan), plan, name);
@@ -195,7 +202,14 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                 }
                 (None, None) => {
                     let mut runs = [read(&first), read(&second)];
-                    let mut proposal = propose(plan, name, &planted, &mut runs, || read(&backlog));
+                    let mut proposal = propose(
+                        plan,
+                        name,
+                        &planted,
+                        &mut runs,
+                        || read(&backlog),
+                        || after_restart.clone(),
+                    );
                     inconclusive
                         .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
                     proposal.contract.slow = slow;
@@ -204,7 +218,12 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             };
             all.insert(name.clone(), Arc::new(spec));
         }
-        let file = corpus::save_serial(plan, names, || [&first, &second, &backlog]);
+        let file = corpus::save_serial(
+            plan,
+            names,
+            || [&first, &second, &backlog],
+            || after_restart.clone(),
+        );
         Learnt { specs: all, caches: caches.clone(), irregular: inconclusive, file }
     };
     let usual = at_pace(is_slow);
@@ -247,6 +266,40 @@ fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
         producer.start = Start::default();
     }
     plan
+}
+
+/// Repeats a run with a restart of each program soon after all its files have been written, and returns the outputs that they read.
+fn read_after_restart(first: &Trial, run: impl FnOnce(&Arc<Plan>) -> Trial) -> BTreeSet<Arc<str>> {
+    /// The time for a checkpoint to be completed, and that for a program to start and to restore it.
+    const WRITES_WITHIN: Duration = Duration::from_secs(3);
+    const RESTORES_WITHIN: Duration = Duration::from_secs(30);
+    let (mut names, mut machines, mut last) = (BTreeSet::new(), BTreeSet::new(), None);
+    for event in &first.history.events {
+        if let Some(output) = event.kind.output().filter(|output| output.medium == Medium::File)
+            && names.insert(&output.destination)
+        {
+            machines.insert(output.by.to_string());
+            last = Some(Duration::from_nanos(event.at) + WRITES_WITHIN);
+        }
+    }
+    let Some(at) = last.map(Span) else { return BTreeSet::new() };
+    let mut plan = Plan::clone(&first.plan);
+    for (index, machine) in machines.into_iter().enumerate() {
+        let (id, victim) = (format!("restart-{index}"), Victim::Node(NodeRef::Name(machine)));
+        plan.steps.extend(ChaosFault::Crash.steps(
+            id,
+            Trigger::At(at),
+            victim,
+            Span::from_millis(1),
+        ));
+    }
+    (plan.run.end, plan.run.heal) = (End::At(Span(at.0 + RESTORES_WITHIN)), false);
+    let trial = run(&Arc::new(plan));
+    let read = trial.history.events.iter().filter_map(|event| match event.kind.program()? {
+        ProgramEvent::ReadBack { output } => Some(Arc::clone(output)),
+        _ => None,
+    });
+    read.collect()
 }
 
 /// Returns the records in the order of their planned times. With `is_shuffled`, those of each producer keep only the order

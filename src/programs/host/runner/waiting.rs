@@ -1,8 +1,8 @@
 //! Decides how long a trial waits for real programs, and which of them it cuts off when it stops waiting.
 //!
-//! A trial waits while a program has pending work, until nothing has made progress for `run.idle-timeout`. A program
-//! that evidently could still act is then cut off, and its unfinished work counts as unknown. For any other program,
-//! unfinished work counts as lost.
+//! A trial waits while a program has pending work, until nothing has made progress for `run.idle-timeout`, and until a thread
+//! that sleeps for longer has woken. A program that evidently could still act is then cut off, and its unfinished work counts
+//! as unknown. For any other program, unfinished work counts as lost.
 
 mod setup_errors;
 
@@ -18,7 +18,7 @@ use retrial_plan::{End, ProducerPlan, ServiceCall, Span, payloads::Generator};
 use retrial_sinks::{Context, SharedSchemas};
 use retrial_trial::plugin::{Account, Progress, RealClients};
 use retrial_types::{SortedMap, TopicPartition};
-use retrial_wire::Written;
+use retrial_wire::{LastFetch, Written};
 
 use crate::{Probes, TimedWait};
 
@@ -38,6 +38,11 @@ const REACTION: Duration = Duration::from_secs(1);
 /// housekeeping, such as the keep-alive of a thread pool.
 const LONGEST_SHARED_TIMER: Duration = Duration::from_secs(30);
 
+/// How long after the idle timeout sleeping threads are awaited. Other timed waits than plain sleeps are mostly housekeeping, so
+/// only this many in a row are.
+const LONGEST_SLEEP: Duration = Duration::from_secs(3_600);
+const MAX_TIMED_WAITS: u32 = 2;
+
 /// The time within which a consumer finds a new topic: the default of `metadata.max.age.ms`, and a rebalance.
 const FINDS_TOPIC_WITHIN: Duration = Duration::from_secs(330);
 
@@ -48,6 +53,8 @@ pub(super) struct Clients {
     schemas: SharedSchemas,
     /// Until when they are watched for duplicates.
     lingers_until: Lock<Instant>,
+    /// When the idle timeout has last passed, and how many sleeps have been awaited since.
+    awaited_sleeps: Lock<(Instant, u32)>,
     /// The nonexistent topics that each requested before its first record, to which it evidently subscribes.
     awaited_topics: Lock<SortedMap<NodeName, Vec<String>>>,
 }
@@ -55,8 +62,8 @@ pub(super) struct Clients {
 impl Clients {
     pub fn new(context: &Context, probes: Probes) -> Self {
         let (written, schemas) = (Arc::clone(&context.written), context.schemas.clone());
-        let (lingers_until, awaited_topics) = Default::default();
-        Clients { probes, written, schemas, lingers_until, awaited_topics }
+        let (lingers_until, awaited_sleeps, awaited_topics) = Default::default();
+        Clients { probes, written, schemas, lingers_until, awaited_sleeps, awaited_topics }
     }
 
     pub fn with<'a>(&'a self, progress: &'a Progress) -> Waiting<'a> {
@@ -303,14 +310,114 @@ impl Waiting<'_> {
         Some(format!("it has not been assigned the new topic `{topic}` yet"))
     }
 
+    /// Postpones the idle timeout until a sleeping thread has woken, if that may do pending work. Virtual time is cheap, and
+    /// the verdict would otherwise be unknown.
+    pub(crate) fn await_sleeper(&self, machines: &Machines) {
+        let (mut account, now) = (self.account.lock(), machines.world.now());
+        if !self.is_idle(&account, now) || self.plan.run.ignores_sleeps {
+            return;
+        }
+        let (deadline, mut awaited) =
+            (self.idle_deadline(&account), self.clients.awaited_sleeps.lock());
+        let count = if awaited.0 == deadline { awaited.1 } else { 0 };
+        let is_awaited = |timer: &TimedWait| {
+            timer.due <= deadline + LONGEST_SLEEP && (timer.is_sleep || count < MAX_TIMED_WAITS)
+        };
+        let wakes = self.sleepers(&account, machines, &is_awaited).into_iter().map(|(_, due)| due);
+        if let Some(due) = wakes.max() {
+            (*awaited, account.awaited_until) = ((deadline, count + 1), due + LINGER_IN_DOUBT);
+        }
+    }
+
+    /// Returns the running programs that have pending work and a thread that sleeps for longer than the idle timeout, each with
+    /// the end of that sleep. Only the timers count that are `is_wanted`.
+    fn sleepers(
+        &self,
+        account: &Account,
+        machines: &Machines,
+        is_wanted: &dyn Fn(&TimedWait) -> bool,
+    ) -> Vec<(NodeName, Instant)> {
+        let (plan, now) = (&*self.plan, machines.world.now());
+        let sleep = |node: NodeName, may_act: &dyn Fn(&TimedWait) -> bool| {
+            let due = self.clients.probes.with(&node, |probe| {
+                let long = probe.timers.iter().filter(|timer| {
+                    timer.due > now && timer.due - timer.began >= plan.idle_timeout()
+                });
+                let own = long.filter(|timer| may_act(timer) && is_wanted(timer));
+                own.map(|timer| timer.due).min()
+            })?;
+            machines.is_up(&node).then_some((node, due))
+        };
+        let pending = account.work.programs.iter().filter(|(node, program)| {
+            !program.process.unfinished.is_empty()
+                || self.program_pending(account, node, program, machines).is_some()
+        });
+        let mut all = Vec::from_iter(pending.filter_map(|(node, program)| {
+            sleep(node.clone(), &|timer| may_act_for(timer, &program.process))
+        }));
+        // A server, or a program that takes requests or input, may pass a request on afterwards. A timed wait that began before
+        // the first request is housekeeping.
+        let owing = account.requests.callers.values().filter(|caller| caller.owed().is_some());
+        if let Some(since) = owing.filter_map(|caller| caller.first_sent).min() {
+            let servers = plan.servers.iter().filter(|(_, server)| server.kind.is_none());
+            let calls =
+                plan.callers.values().filter_map(|own| own.call.0.parse::<ServiceCall>().ok());
+            let called = calls.flat_map(|call| plan.programs_at(&call.service));
+            let readers = plan.inputs.values().flat_map(|input| plan.programs_at(&input.of));
+            let programs = servers.map(|(name, _)| name.as_str()).chain(called).chain(readers);
+            all.extend(programs.filter_map(|name| {
+                sleep(name.into(), &|timer| timer.is_sleep || timer.began >= since)
+            }));
+        }
+        all
+    }
+
+    /// True if a timer has begun while the trial was only waiting for a sleeping thread, or if the plan ignores those.
+    fn is_spent(&self, account: &Account, timer: &TimedWait) -> bool {
+        self.plan.run.ignores_sleeps
+            || (self.idle_deadline(account)..account.awaited_until).contains(&timer.began)
+    }
+
+    /// Returns an event for each partition that a running member has stopped fetching, once the idle timeout has passed.
+    ///
+    /// A client also stops if its buffer is full, because the application is blocked. But then its last response has had records,
+    /// and it fetches no other partition either.
+    pub(crate) fn pauses(&self, machines: &Machines) -> Vec<(NodeName, ProgramEvent)> {
+        let (account, now) = (self.account.lock(), machines.world.now());
+        let is_old =
+            |last: &LastFetch| now >= Instant::default() + last.at + self.plan.idle_timeout() / 2;
+        let members = account.consumers.iter().filter(|(client, _)| {
+            self.is_idle(&account, now) && machines.is_up(machine_of(client))
+        });
+        let mut events = Vec::new();
+        for (client, consumer) in members {
+            let fetches = Vec::from_iter(consumer.reading().filter_map(|(partition, _)| {
+                Some((partition, self.clients.written.last_fetch(client, partition)?))
+            }));
+            let is_fetching = fetches.iter().any(|(_, last)| !is_old(last));
+            let paused = fetches.into_iter().filter(|(partition, last)| {
+                is_old(last) && (is_fetching || !last.has_records) && account.is_work(partition)
+            });
+            events.extend(paused.map(|(partition, last)| {
+                let (partition, since) = (partition.clone(), last.at.as_nanos() as u64);
+                (machine_of(client).into(), ProgramEvent::Paused { partition, since })
+            }));
+        }
+        events
+    }
+
     /// Returns the events that say what was pending when the idle timeout passed, and which programs it cuts off.
     pub(crate) fn idle_events(&self, machines: &Machines) -> Vec<TrialEvent> {
         let account = self.account.lock();
-        let mut events = Vec::new();
         if !self.is_idle(&account, machines.world.now()) {
-            return events;
+            return Vec::new();
         }
-        let mut first = None;
+        let (mut first, mut cut_off) = (None, SortedMap::new());
+        for (node, due) in
+            self.sleepers(&account, machines, &|timer| !self.is_spent(&account, timer))
+        {
+            cut_off.insert(node, describe_sleep(due));
+        }
         for (node, program) in &account.work.programs {
             let pending = self.program_pending(&account, node, program, machines);
             let is_pending = pending.is_some() || !program.process.unfinished.is_empty();
@@ -319,48 +426,17 @@ impl Waiting<'_> {
                 && machines.is_up(node)
                 && let Some(what) = self.could_still_act(&account, node, program, machines)
             {
-                let client = node.clone();
-                let key = IDLE_TIMEOUT_KEY.into();
-                events.push(TrialEvent::CutOff { client, what: what.into(), key });
+                cut_off.insert(node.clone(), what);
             }
         }
-        let owing = account.requests.callers.values().filter(|caller| caller.owed().is_some());
-        let since = owing.filter_map(|caller| caller.first_sent).min();
-        events.extend(since.and_then(|since| self.sleeping_program(machines, since)));
+        let cut_off = cut_off.into_iter().map(|(client, what)| TrialEvent::CutOff {
+            client,
+            what: what.into(),
+            key: IDLE_TIMEOUT_KEY.into(),
+        });
         let timeout = Span(self.plan.idle_timeout());
         let idle = first.map(|what| format!("no progress for {timeout}: {what}").into());
-        idle.map(|what| TrialEvent::IdleTimeout { what }).into_iter().chain(events).collect()
-    }
-
-    /// Cuts off a server, or a program that takes requests or input, if it waits for longer than the idle timeout and may
-    /// pass a request on afterwards. A timed wait that began before `since`, the first request, is housekeeping.
-    fn sleeping_program(&self, machines: &Machines, since: Instant) -> Option<TrialEvent> {
-        let now = machines.world.now();
-        let plan = &*self.plan;
-        let servers = plan.servers.iter().filter(|(_, it)| it.kind.is_none());
-        let calls = plan.callers.values().filter_map(|it| it.call.0.parse::<ServiceCall>().ok());
-        let called = calls.flat_map(|call| plan.programs_at(&call.service));
-        let readers = plan.inputs.values().flat_map(|it| plan.programs_at(&it.of));
-        let mut programs = servers.map(|(name, _)| name.as_str()).chain(called).chain(readers);
-        programs.find_map(|name| {
-            let client: NodeName = name.into();
-            let due = self.clients.probes.with(&client, |probe| {
-                let sleeps = probe
-                    .timers
-                    .iter()
-                    .filter(|it| (it.is_sleep || it.began >= since) && it.due > now);
-                sleeps
-                    .filter(|it| it.due - it.began >= self.plan.idle_timeout())
-                    .map(|it| it.due)
-                    .min()
-            })?;
-            let what = format!("one of its threads sleeps until {due}").into();
-            machines.is_up(name).then(|| TrialEvent::CutOff {
-                client,
-                what,
-                key: IDLE_TIMEOUT_KEY.into(),
-            })
-        })
+        idle.map(|what| TrialEvent::IdleTimeout { what }).into_iter().chain(cut_off).collect()
     }
 
     /// Returns the work that a program or its group has pending.
@@ -406,12 +482,16 @@ impl Waiting<'_> {
                     to.host
                 ));
             }
-            // Shorter timers have fired without any progress.
-            let timer = probe.timers.iter().filter(|timer| timer.due > now).find(|timer| {
+            // Shorter timers have fired without any progress, and so has one that was awaited.
+            let mut timers = probe
+                .timers
+                .iter()
+                .filter(|timer| timer.due > now && !self.is_spent(account, timer));
+            let timer = timers.find(|timer| {
                 (may_act_for(timer, process) && timer.due - timer.began >= timeout)
                     || (program.group.is_none() && follows_send(timer, process))
             })?;
-            Some(format!("one of its threads sleeps until {}", timer.due))
+            Some(describe_sleep(timer.due))
         });
         // Paced input has gone on after the last fault, so the program is not waiting for more.
         if waits.is_some() || self.plan.run.paced {
@@ -483,6 +563,10 @@ impl Waiting<'_> {
         });
         hangs.collect()
     }
+}
+
+fn describe_sleep(due: Instant) -> String {
+    format!("one of its threads sleeps until {due}")
 }
 
 /// True unless the timer looks like housekeeping of a runtime or library: a timed wait for another thread that began

@@ -11,6 +11,9 @@ use crate::mirror::Mirror;
 /// The limit on the entries of a file.
 const MAX_ENTRIES: usize = 1_000_000;
 
+/// How much of an unreadable file is searched for texts after each change.
+const SEARCHED_BYTES: usize = 2_048;
+
 /// A change of an entry, before its text is decoded.
 pub(super) struct EntryChange {
     /// The path at which its file was written. Rotation does not change it.
@@ -51,12 +54,15 @@ impl Changes {
         });
     }
 
-    pub fn push_unknown(&mut self, path: &Arc<Path>, why: &str) {
+    /// `content` is that of the file. The texts near its end show whether it has the ids of records.
+    pub fn push_unknown(&mut self, path: &Arc<Path>, why: &str, content: &[u8]) {
+        let end = &content[content.len().saturating_sub(SEARCHED_BYTES)..];
+        let texts = end.split(|byte| !byte.is_ascii_graphic()).filter(|text| text.len() > 4);
         let change = Change::Unknown(why.into());
         self.list.push(EntryChange {
             path: Arc::clone(path),
             change,
-            text: Arc::default(),
+            text: Vec::from_iter(texts).join(&b' ').into(),
             is_document: false,
         });
     }
@@ -83,7 +89,7 @@ pub(super) enum State {
 
 /// A file that a program has opened for writing.
 pub(super) struct File {
-    path: Arc<Path>,
+    pub path: Arc<Path>,
     mirror: Mirror,
     inflater: text::Inflater,
     entries: Vec<Entry>,
@@ -176,7 +182,7 @@ impl File {
         // Runtimes unpack libraries and keep shared memory there.
         let is_scratch = names::is_in_temporary_directory(&self.path) && !self.has_entries();
         if let Some(why) = result.err().filter(|_| !is_scratch) {
-            changes.push_unknown(&self.path, why);
+            changes.push_unknown(&self.path, why, &mirror.bytes);
         }
         let is_final = result.unwrap_or(true);
         (self.mirror, self.inflater) = (mirror, inflater);

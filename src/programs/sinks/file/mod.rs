@@ -17,7 +17,7 @@ mod tree;
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use retrial_env::Lock;
-use retrial_history::{Change, EventId, Field, Medium, NodeName};
+use retrial_history::{Change, EventId, Field, Medium, NodeName, ProgramEvent};
 use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
 use retrial_plan::{STATE_FILES, is_changelog};
 use retrial_types::SortedMap;
@@ -46,6 +46,9 @@ struct OfMachine {
     is_claimed: IsClaimed,
     /// The drafts that a stop has left behind. Nothing reads them, so a record in one is not safe.
     leftovers: BTreeSet<Arc<Path>>,
+    /// The files that the program has opened for reading in this turn, and the outputs that its process has read before.
+    opened: Vec<Arc<Path>>,
+    read_back: BTreeSet<String>,
 }
 
 /// Returns the sink for all files but the claimed ones.
@@ -61,6 +64,8 @@ pub(crate) fn except(is_claimed: IsClaimed) -> Factory {
                     changelogs: Arc::clone(&changelogs),
                     is_claimed,
                     leftovers: BTreeSet::new(),
+                    opened: Vec::new(),
+                    read_back: BTreeSet::new(),
                 },
             );
             (node, local)
@@ -107,6 +112,7 @@ impl OfMachine {
             decoder.incidental(!is_named).scalar("path", &anonymous).incidental(false);
             if let Change::Unknown(why) = &mut change {
                 *why = format!("{why}. {REMEDY}").into();
+                decoder.scalar(Field::VALUE, &String::from_utf8_lossy(&text));
             } else if !text.is_empty() {
                 decoder.bytes(Field::VALUE, &text);
             } else if !is_named {
@@ -119,17 +125,28 @@ impl OfMachine {
                 if is_cache { STATE_FILES.to_owned() } else { format!("file {general}") };
             outbox.push(&destination, medium, change, decoder.finish());
         }
+        for path in self.opened.drain(..).filter(|path| !names::is_temporary(path)) {
+            let output = format!("file {}", generalise(&outbox.anonymous(&path)));
+            if self.read_back.insert(output.clone()) {
+                let machines = outbox.context.machines.clone();
+                let event = ProgramEvent::ReadBack { output: output.into() };
+                outbox.defer(move |node| _ = machines.record(node, None, event));
+            }
+        }
     }
 }
 
 impl Store for OfMachine {
     fn on_start(&mut self, files: &dyn Files, outbox: &mut Outbox) {
+        self.read_back.clear();
         self.tree.on_recovery(files);
         self.report_after_stop(outbox);
     }
 
     fn on_change(&mut self, files: &dyn Files, path: &Path, change: FileChange<'_>) {
-        if !self.tree.follows(path) && (self.is_claimed)(files, path) {
+        if matches!(change, FileChange::Read) {
+            self.opened.extend(self.tree.origin(path).cloned());
+        } else if !self.tree.follows(path) && (self.is_claimed)(files, path) {
             self.tree.forget(path);
         } else {
             self.tree.on_change(files, path, change);

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use retrial_kernel::{FileCall, FileChange, FileWrites, Files};
@@ -50,6 +51,11 @@ impl Tree {
         self.files.get(path).is_some_and(|it| it.has_entries() && it.size() > 0)
     }
 
+    /// Returns the path at which a file was written, if it has any content.
+    pub fn origin(&self, path: &Path) -> Option<&Arc<Path>> {
+        self.files.get(path).filter(|file| file.size() > 0).map(|file| &file.path)
+    }
+
     /// True if the program means to rename or remove a file with this name.
     pub fn is_draft(&self, path: &Path) -> bool {
         names::is_temporary(path) || self.drafts.contains(path)
@@ -70,7 +76,7 @@ impl Tree {
                 self.read(path, State::Closed);
                 self.changes.list.truncate(known);
             }
-            FileChange::Imminent => {}
+            FileChange::Imminent | FileChange::Read => {}
             FileChange::Written(writes) => {
                 // The last version was complete, unless it is a scratch file that has come and gone.
                 if writes.is_whole()
@@ -109,7 +115,11 @@ impl Tree {
                 return;
             }
             if self.files.len() >= MAX_FILES {
-                return self.changes.push_unknown(&path.into(), "its machine has too many files");
+                return self.changes.push_unknown(
+                    &path.into(),
+                    "its machine has too many files",
+                    &[],
+                );
             }
         }
         let file = self.files.entry(path.into()).or_insert_with(|| File::new(path));

@@ -197,6 +197,7 @@ impl Store for OfMachine {
             _ => (path, Some(Part::Database)),
         };
         match change {
+            FileChange::Read => {}
             FileChange::Imminent => {
                 self.discover(files, path).into_iter().for_each(|it| it.adopt(files))
             }

@@ -8,7 +8,7 @@ use retrial_env::WallTime;
 
 use super::encoder::Encoder;
 use super::placeholder::{Placeholder, Values};
-use super::{Formats, Part};
+use super::{Formats, Part, unusual};
 
 const PLACEHOLDERS: &str = "the placeholders are {i}, {i%4}, {uuid}, {id}, {pass+1}, {now}, {millis}, either with a distance as in {now-5m}, \
                             {sample} and {sample.FIELD}";
@@ -150,6 +150,18 @@ impl Generator {
         });
         let headers = headers.collect::<Result<_, _>>()?;
         Ok(Generated { key, value, headers, timestamp: timestamp.transpose()? })
+    }
+
+    /// Returns the values that parse like that of this record and differ from it in one field, each with a phrase that says how.
+    /// They have all ids of the record, and fit its schema.
+    pub fn unusual_values(&self, number: u64, now: i64) -> Vec<(Vec<u8>, String)> {
+        let Some((template, encoder)) = &self.value else { return Vec::new() };
+        let render =
+            |number| Values::new(&self.producer, number, now, &self.samples).render(template).ok();
+        let of_next_pass = number + self.samples.len().max(1) as u64;
+        let texts = render(number).zip(render(of_next_pass));
+        let all = texts.into_iter().flat_map(|(text, next)| unusual::variations(&text, &next));
+        all.filter_map(|(text, how)| Some((encoder.encode(text).ok()?, how))).collect()
     }
 }
 

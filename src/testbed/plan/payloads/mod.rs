@@ -6,6 +6,7 @@
 mod encoder;
 mod generator;
 mod placeholder;
+mod unusual;
 
 use serde_json::Value;
 

@@ -110,6 +110,11 @@ pub trait Host {
         None
     }
 
+    /// True if the remaining rounds are to be left out, because the wall-clock time for the trial is up.
+    fn is_out_of_time(&self) -> bool {
+        false
+    }
+
     /// Records which of them have stopped working, after a round has timed out.
     fn record_hangs(&self, driver: &Driver<'_>) {}
 
@@ -172,10 +177,9 @@ impl<'h> Driver<'h> {
         let (actors, operations) = Actors::new(&plan);
         let actors = Arc::new(actors);
         let (placement, addresses) = (Placement::of(&plan), bootstrap(&plan));
-        let progress =
-            Arc::new(recorder.with(|history| {
-                Progress::new(Arc::clone(&plan), &history.setup, Arc::clone(&real))
-            }));
+        let progress = Arc::new(recorder.with(|history| {
+            Progress::new(Arc::clone(&plan), &history.setup, Arc::clone(&real), schedule.is_some())
+        }));
         let nemesis = Arc::new(Nemesis::new(
             Arc::clone(&plan),
             machines.clone(),
@@ -344,7 +348,9 @@ impl<'h> Driver<'h> {
         if self.progress.is_stalled(now) {
             return Ok(Some(PhaseEnd::Stalled(open.to_owned())));
         }
-        if now < limit {
+        let awaits_sleeper =
+            || self.plan.run.limit.is_none() && now < self.progress.account.lock().awaited_until;
+        if now < limit || awaits_sleeper() {
             return Ok(None);
         }
         if !self.progress.is_progressing(now) {

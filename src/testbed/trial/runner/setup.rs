@@ -38,6 +38,7 @@ pub fn setup(plan: &Plan) -> Setup {
     let inputs = plan.inputs.iter();
     let inputs = inputs.map(|(name, it)| (name.as_str().into(), of_hops(&it.via, &it.effect)));
     let mut setup = Setup {
+        seen_settings: Vec::new(),
         topics: topics.collect(),
         main_groups: IndexMap::new(),
         producers: producers.chain(plan.groups.values().flat_map(of_members)).collect(),

@@ -100,6 +100,8 @@ pub struct Progress {
     pub(crate) user: Arc<super::user::Shared>,
     transactions: Transactions,
     stall_timeout: StallTimeout,
+    /// True if real producers pass other input on and never exit: with paced input, and in the serial run of a caller.
+    has_relays: bool,
 }
 
 struct Transactions {
@@ -112,7 +114,13 @@ struct Transactions {
 }
 
 impl Progress {
-    pub(crate) fn new(plan: Arc<Plan>, setup: &Setup, real: Arc<dyn RealClients>) -> Self {
+    pub(crate) fn new(
+        plan: Arc<Plan>,
+        setup: &Setup,
+        real: Arc<dyn RealClients>,
+        is_serial: bool,
+    ) -> Self {
+        let has_relays = plan.run.paced || (is_serial && !plan.callers.is_empty());
         let committed = setup.groups.iter().filter(|(_, group)| group.read_committed);
         let committed_only = committed.map(|(name, _)| name.clone()).collect();
         let transactions = Transactions {
@@ -128,6 +136,7 @@ impl Progress {
             transactions,
             real,
             user: Arc::default(),
+            has_relays,
             stall_timeout,
         }
     }
@@ -225,8 +234,12 @@ impl Progress {
 
     /// True if the plan has real programs, and nothing has made progress for `run.idle-timeout`.
     pub fn is_idle(&self, account: &Account, now: Instant) -> bool {
-        let last = account.last_change().max(account.last_work());
-        self.plan.has_programs() && now >= last + self.plan.idle_timeout()
+        self.plan.has_programs() && now >= self.idle_deadline(account).max(account.awaited_until)
+    }
+
+    /// Returns when `run.idle-timeout` passes, unless something makes progress.
+    pub fn idle_deadline(&self, account: &Account) -> Instant {
+        account.last_change().max(account.last_work()) + self.plan.idle_timeout()
     }
 
     /// True if the plan has real programs, and their idle timeout has not passed.
@@ -254,8 +267,7 @@ impl Progress {
                 && !self.plan.is_spare(node)
         };
         let producers = producers.iter().filter(move |(name, producer)| {
-            // With paced input, a real producer is a relay that never exits.
-            let relay = account.work.programs.get(name.as_str()).filter(|_| self.plan.run.paced);
+            let relay = account.work.programs.get(name.as_str()).filter(|_| self.has_relays);
             let is_sending =
                 machines.is_up(name) && relay.is_none_or(|it| !it.process.sends.is_empty());
             let works = is_sending || machines.is_restarting(name);

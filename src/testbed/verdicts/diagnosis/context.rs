@@ -4,7 +4,7 @@
 //! of a shape that no program printed before the first fault, unless its level says that it is routine.
 
 use retrial_history::{ClientEvent, Event, EventId, PROGRAM_FAILED, ProgramEvent};
-use retrial_invariants::{Evidence, Violation, ranges};
+use retrial_invariants::{Evidence, Violation, at, ranges};
 use retrial_model::{END, machine_of};
 use retrial_plan::{Cause, RecordAt};
 use retrial_types::Offset;
@@ -130,6 +130,21 @@ fn gap_before(case: &Case<'_>, group: &str, violation: &Violation) -> Option<Evi
     ))
 }
 
+/// Says what is unusual about the first such record that the group has not passed, in the partition of a violation.
+fn unusual_record(case: &Case<'_>, group: &str, violation: &Violation) -> Option<Evidence> {
+    let RecordAt { partition, .. } = violation.records.first()?;
+    let records = case.logs.get(partition)?.records.iter();
+    let mut open = records.filter(|stored| !case.has_passed(group, partition, stored.offset));
+    open.find_map(|stored| {
+        let id = stored.id.as_ref()?;
+        let (.., waiver) = case.waived.iter().find(|(_, waived, _)| *waived == id)?;
+        // The producer says how right after that.
+        let event = case.events_on(&id.producer, *waiver..).nth(1)?;
+        let ProgramEvent::Unusual { how, .. } = event.kind.program()? else { return None };
+        Some(Evidence::new(event.id, format!("{} {how}", at(partition, stored.offset))))
+    })
+}
+
 /// Returns the words of a line that have no digit. Times, ids and addresses have one.
 fn shape_of(line: &str) -> String {
     let words = line.split(|it: char| !it.is_alphanumeric() && !matches!(it, '-' | '_'));
@@ -172,7 +187,8 @@ pub(crate) fn context_of(
         });
     let exit = exit.filter(|_| !violation.why.iter().any(|it| it.says.contains(message)));
     let faults = faults.iter().filter(|it| !is_shown(case, violation, it)).map(|it| it.event);
-    let gap = gap_before(case, of, violation);
+    let gap =
+        gap_before(case, of, violation).into_iter().chain(unusual_record(case, of, violation));
     faults.chain(exit).map(|it| evidence_of(case, it)).chain(gap).chain(errors).collect()
 }
 

@@ -444,7 +444,7 @@ const CAUSES: &str = "
     log 0
     = heartbeats-stopped billing lag-drains 0@0
     * shop acks 0 => billing/1 joins 2 orders-0; shop acks 0
-    = not-fetched billing lag-drains 0@0
+    = partition-paused billing lag-drains 0@0
     * b1 removes billing/1 => billing/1 leaves closed
     = stopped-polling billing lag-drains 0@0
 

@@ -48,6 +48,8 @@ impl Driver<'_> {
             let now = self.world.now();
             if now >= limit {
                 return self.phase_end("steps are left", limit);
+            } else if self.host.is_out_of_time() {
+                return Ok(Some(PhaseEnd::Quiescent));
             }
             match self.next(&mut rounds, now) {
                 Next::Wait => {}

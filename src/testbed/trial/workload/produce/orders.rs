@@ -126,6 +126,7 @@ impl Run {
                     self.send_unowed(order, with, partition as i32).await?;
                 }
             }
+            Some(Unusual) => self.send_unusual(order).await?,
             Some(Backlog | HotKey | Expiring | Interleaved) | None => {}
         }
         self.send_record(number, 1, record).await
@@ -152,15 +153,7 @@ impl Run {
         with: Irregularity,
         partition: i32,
     ) -> Result<(), ClientError> {
-        let number = self.next_extra();
-        let mut record = ProducerRecord { partition: Some(partition), ..self.record(number)? };
-        // The event time of its own number would make the records after it late.
-        record.timestamp = record.timestamp.min(self.record(0)?.timestamp);
-        // With the key of other records, it would rightly delete or supersede their work.
-        record.key = record
-            .key
-            .filter(|_| with != MissingKey)
-            .map(|key| new_key(&key, &self.app.plan.key_format));
+        let (id, mut record) = self.unowed(self.next_extra(), with, partition)?;
         match with {
             Tombstone => record.value = None,
             Malformed => {
@@ -169,9 +162,49 @@ impl Run {
             }
             _ => {}
         }
+        self.send_record(id.number, 1, record).await
+    }
+
+    /// Sends each variation of each sample in a record of its own, to the partitions in turn.
+    async fn send_unusual(&mut self, order: &Order) -> Result<(), ClientError> {
+        let samples = self.app.plan.samples.len().max(1);
+        let mut partitions = (0..order.partitions as i32).cycle();
+        let mut misses = 0;
+        for index in 0.. {
+            let number = self.next_extra();
+            let values = self.app.generator.unusual_values(number, self.env.clock.wall_time().0);
+            let variation = values.into_iter().nth(index / samples);
+            misses = if variation.is_some() { 0 } else { misses + 1 };
+            let Some((value, how)) = variation else {
+                if misses < samples { continue } else { break }
+            };
+            let (id, record) = self.unowed(number, Unusual, partitions.next().unwrap_or(0))?;
+            self.app.recorder.record(None, ProgramEvent::Unusual { record: id, how: how.into() });
+            self.send_record(number, 1, ProducerRecord { value: Some(value.into()), ..record })
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Returns a record that is not owed, and records that.
+    fn unowed(
+        &mut self,
+        number: u64,
+        with: Irregularity,
+        partition: i32,
+    ) -> Result<(RecordId, ProducerRecord), ClientError> {
+        let mut record = ProducerRecord { partition: Some(partition), ..self.record(number)? };
+        // The event time of its own number would make the records after it late.
+        record.timestamp = record.timestamp.min(self.record(0)?.timestamp);
+        // With the key of other records, it would rightly delete or supersede their work.
+        record.key = record
+            .key
+            .filter(|_| with != MissingKey)
+            .map(|key| new_key(&key, &self.app.plan.key_format));
         let id = RecordId { producer: Arc::clone(&self.app.name), number, attempt: 1 };
-        self.app.recorder.record(None, ProgramEvent::Waived { record: id, with: Some(with) });
-        self.send_record(number, 1, record).await
+        let waived = ProgramEvent::Waived { record: id.clone(), with: Some(with) };
+        self.app.recorder.record(None, waived);
+        Ok((id, record))
     }
 }
 

@@ -22,6 +22,8 @@ pub struct Account {
     pub first_fault: Option<Instant>,
     /// When the heal phase ended a fault.
     pub healed: Instant,
+    /// The idle timeout does not pass before this time, because a sleeping thread of a real program may yet do its work.
+    pub awaited_until: Instant,
     /// True if the trial runs in rounds, which wait for commits themselves.
     pub has_rounds: bool,
     plans_transactions: bool,
@@ -199,9 +201,17 @@ impl Account {
         *self.consumers.get(consumer)?.positions.get(partition)?.now()?
     }
 
-    /// True if the group has a generation, and the member is not in it.
+    /// True if the group has a generation, and the member is not in it. A real program that assigns its partitions itself may use
+    /// a group only for its offsets, so that nobody ever joins it.
     pub fn is_outside(&self, group: &str, member: &str) -> bool {
-        self.generation(group).is_some_and(|generation| self.joined(member) != Some(generation))
+        let is_unused = |generation| {
+            generation == 0
+                && !self.is_rebalancing(group)
+                && self.work.programs.contains_key(machine_of(member))
+        };
+        self.generation(group).is_some_and(|generation| {
+            self.joined(member) != Some(generation) && !is_unused(generation)
+        })
     }
 
     /// Returns the group's committed offset; 0 without one.

@@ -18,7 +18,9 @@ impl Progress {
 
     /// True if the trial has waited long enough for its clients, real or simulated.
     pub(crate) fn has_timed_out(&self, now: Instant) -> bool {
+        let is_awake = now >= self.account.lock().awaited_until;
         self.silence(now) >= self.plan.idle_timeout()
+            && is_awake
             && (self.plan.has_programs() || self.is_stalled(now))
     }
 

@@ -101,7 +101,7 @@ fn departure(case: &Case<'_>, group: &str, is_wanted: impl Fn(&str) -> bool) -> 
     ))
 }
 
-/// Checks whether a running program owns the partition, and has received none of its records since it was assigned.
+/// Checks whether a running program owns the partition, and has stopped fetching it or has never received any of its records.
 pub(super) fn idle_owner(
     case: &Case<'_>,
     group: &str,
@@ -109,12 +109,28 @@ pub(super) fn idle_owner(
 ) -> Option<Reason> {
     let log = case.group(group);
     let assigned = log.ownerships.get(partition)?.iter().rfind(|it| it.ended.is_none())?.began;
+    if let Some(pause) = pause_of(case, &assigned.node, partition) {
+        return Some(Reason::new(Cause::PartitionPaused, [pause]));
+    }
     let mut polls = log.polls.iter().filter(|poll| poll.id > assigned.id);
     let has_received =
         polls.any(|poll| poll.kind.polled().iter().any(|it| it.partition == *partition));
     let says = format!("{} was assigned {partition}, and never read it", assigned.node);
     (case.is_program(&assigned.node) && !has_received)
-        .then(|| Reason::new(Cause::NotFetched, [Evidence::new(assigned.id, says)]))
+        .then(|| Reason::new(Cause::PartitionPaused, [Evidence::new(assigned.id, says)]))
+}
+
+/// Returns evidence that the owner of a partition no longer fetches it.
+fn pause_of(case: &Case<'_>, owner: &str, partition: &TopicPartition) -> Option<Evidence> {
+    case.events_on(machine_of(owner), ..).find_map(|event| match event.kind.program()? {
+        ProgramEvent::Paused { partition: own, since } if own == partition => {
+            let seconds = (event.at - since) / 1_000_000_000;
+            let says =
+                format!("{owner} has paused {partition}: it has not fetched it for {seconds} s");
+            Some(Evidence::new(event.id, says))
+        }
+        _ => None,
+    })
 }
 
 /// Checks whether the owner of the partition has hung with a record of it: it has finished no later one, and has sent nothing
@@ -144,9 +160,10 @@ pub(super) fn blocked_owner(
     let failure = case.failed.get(&(group, partition, *offset));
     let failure = failure.map(|failure| evidence_of(case, case.history.event(*failure)));
     let says = format!("{owner} received {}, and never finished it", at(partition, *offset));
-    let why = failure.into_iter().chain([Evidence::new(poll.id, says)]);
-    (is_in_hand && !is_active && case.hidden_work(group).is_none())
-        .then(|| Reason::new(Cause::HandlerBlocked, why))
+    let pause = pause_of(case, owner, partition);
+    let cause = if pause.is_some() { Cause::PartitionPaused } else { Cause::HandlerBlocked };
+    let why = failure.into_iter().chain([Evidence::new(poll.id, says)]).chain(pause);
+    (is_in_hand && !is_active && case.hidden_work(group).is_none()).then(|| Reason::new(cause, why))
 }
 
 /// Returns why a real program has stopped working at this event. `of` is its group, if it has one.

@@ -30,7 +30,7 @@ export const Sign = ({ tone }) => html`<span class="sign ${tone}" role="img" ari
 export const toneOfOutput = ({ of, name, verdict }) => {
   if (verdict === "exactly-once") return "holds";
   if (verdict === "unknown" || verdict === "not-judged") return "unknown";
-  if (verdict === "best-effort" || verdict === "diverted") return "not-checked";
+  if (["best-effort", "diverted", "state"].includes(verdict)) return "not-checked";
   const column = report.matrix.columns.findIndex((it) => it.of === of && it.output === name);
   const tones = report.matrix.rows.flatMap((row) => row.cells[column]?.findings ?? []).map((it) => toneOf(report.findings[it]));
   const worst = ["failure", "accepted"].find((it) => tones.includes(it));
