@@ -28,6 +28,7 @@ mod linux;
 mod log_crashes;
 mod mongodb;
 mod mysql;
+mod operations;
 mod oracle;
 mod outputs;
 mod outside;

@@ -1,0 +1,150 @@
+//! `retrial check` on programs that behave like widely deployed systems, and the faults that their operators meet.
+
+use crate::discovery::{Project, assert_has};
+
+const PROGRAM: &str = include_str!("fixtures/programs/operated.py");
+const SAMPLE: &str =
+    r#"{"topic": "orders", "key": "ORD-10482", "payload": {"id": "ORD-10482", "amount": 25}}"#;
+
+/// Checks the program in a mode, and returns all that is printed.
+#[track_caller]
+fn check_in(project: &Project, mode: &str, code: i32, flags: &str) -> String {
+    let mode = format!("--env=MODE={mode}");
+    let fixed = [&*mode, "--records", SAMPLE];
+    project.check(code, &Vec::from_iter(fixed.into_iter().chain(flags.split(' '))))
+}
+
+#[track_caller]
+fn check(mode: &str, code: i32, flags: &str) -> String {
+    check_in(&Project::new(&[("main.py", PROGRAM)]), mode, code, &format!("--pairs=0 {flags}"))
+}
+
+/// Returns the scenario that is discovered and saved.
+#[track_caller]
+fn scenario(mode: &str, flags: &str) -> String {
+    let project = Project::new(&[("main.py", PROGRAM)]);
+    check_in(&project, mode, 0, format!("--write=found.toml {flags}").trim_end());
+    project.read("found.toml")
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_topic_keeps_the_partitions_and_settings_with_which_the_program_creates_it() {
+    let text = scenario("creates", "");
+    let (_, topic) = text.split_once("[topics.settings]").unwrap();
+    assert!(topic.starts_with("\npartitions = 1\n"), "{text}");
+    assert_has(topic, &["compact", "60000"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_override_applies_from_the_first_trial() {
+    let report = check("creates", 2, "--set=topics.settings.partitions=2");
+    assert_has(&report, &["failed at its start", "settings must have one partition"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_program_with_two_clusters_is_rejected() {
+    assert_has(
+        &check("mirrors", 2, "--only=kill"),
+        &["two Kafka clusters, backup:9092 and kafka:9092"],
+    );
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_binary_file_is_state_only_if_the_program_reads_it_back() {
+    assert_has(&check("checkpoints", 0, "--only=terminate"), &["file checkpoints/*: state"]);
+    assert_has(
+        &check("checkpoints", 1, "--only=terminate --env=BUG=yes"),
+        &["neither text nor gzip"],
+    );
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_ledger_is_work_although_the_program_reads_it_back() {
+    let report = check("keeps_ledger", 1, "--only=error --fail-fast --env=BUG=yes");
+    assert_has(&report, &["✗ billing loses work", "file ledger.jsonl: lost"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn work_among_state_does_not_pass() {
+    for (books, shown) in
+        [("total", "revenue"), ("binary", "invoices.bin"), ("refund", "checkpoints/refund.json")]
+    {
+        let report =
+            check("keeps_books", 1, &format!("--only=error --fail-fast --env=BOOKS={books}"));
+        assert_has(&report, &[shown]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn the_only_output_is_work_although_it_is_a_copy_and_named_like_a_log() {
+    assert_has(
+        &check("ships_logs", 0, "--only=leader-move"),
+        &["file logs/orders.log: at least once"],
+    );
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn stored_offsets_are_state_and_outlive_a_recreated_topic() {
+    let (only, finding) =
+        ("--only=recreate-topic,rewind", "billing loses work after its topic is recreated");
+    let right = check("skips_offsets", 0, &format!("{only} --expect=survives-operators"));
+    assert_has(&right, &["file offsets.json: state", "✓ billing goes on after a rewind"]);
+    assert_has(
+        &check("skips_offsets", 0, &format!("{only} --env=BUG=yes")),
+        &[&format!("! {finding}")],
+    );
+    let flags = format!("{only} --env=BUG=yes --expect=survives-operators --fail-fast");
+    assert_has(&check("skips_offsets", 1, &flags), &[&format!("✗ {finding}")]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_rewind_repeats_work_without_failing_exactly_once() {
+    let report = check("needs_amount", 0, "--only=rewind,leader-move --expect=exactly-once");
+    assert_has(
+        &report,
+        &["! billing repeats or loses work after a rewind", "✓ billing duplicates nothing"],
+    );
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_program_may_stop_at_a_record_that_parses() {
+    assert_has(&check("needs_amount", 0, "--only=unusual"), &["✓ billing gets past a bad record"]);
+    let report = check("needs_amount", 0, "--only=unusual --env=BUG=yes");
+    assert_has(&report, &["! billing stops at a bad record", "lacks /amount"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_partition_returns_while_its_error_is_being_retried() {
+    check("retries", 0, "--only=handover-in-outage");
+    let report = check("retries", 1, "--only=handover-in-outage --fail-fast --env=BUG=yes");
+    assert_has(&report, &["✗ billing loses work"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_operator_is_told_of_a_paused_partition_and_of_settings_but_not_of_code() {
+    let flags = "--pairs=0 --only=error --fail-fast --env=BUG=yes";
+    let own = check_in(&Project::new(&[("main.py", PROGRAM)]), "pauses", 1, flags);
+    assert_has(
+        &own,
+        &["✗ billing stalls (partition-paused)", "has paused orders-", "Resume a paused"],
+    );
+
+    let report = check_in(&Project::installed(PROGRAM), "pauses", 1, flags);
+    assert_has(
+        &report,
+        &["has paused orders-", "isolation.level=read_committed", "session.timeout.ms=45000"],
+    );
+    assert!(!report.contains("Resume a paused"), "{report}");
+}
