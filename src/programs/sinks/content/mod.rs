@@ -138,7 +138,7 @@ impl Decoder {
         self
     }
 
-    /// Adds the key, the value and the headers of a record, without Retrial's own.
+    /// Adds the key, the value and the headers of a record.
     pub fn record(&mut self, topic: &str, payload: &Payload) -> &mut Self {
         let [key, value] = payload.key_and_value();
         let decoded = self.schemas.as_ref().map(|it| it.decode(topic, key, value));
@@ -152,14 +152,17 @@ impl Decoder {
         // A program that takes them from a hash map sends them in any order.
         let mut headers: Vec<_> = payload.headers.iter().collect();
         headers.sort_by_key(|it| it.key.as_bytes());
-        for header in headers.into_iter().filter(|it| &*it.key != RecordId::HEADER) {
+        for header in headers {
             self.header(&header.key, header.value.as_deref().unwrap_or(b"null"));
         }
         self
     }
 
-    /// Adds a header of a record or a request.
+    /// Adds a header of a record or a request, unless it is Retrial's own, which a program may pass on with the others.
     pub fn header(&mut self, name: &str, value: &[u8]) -> &mut Self {
+        if name.eq_ignore_ascii_case(RecordId::HEADER) {
+            return self;
+        }
         self.bytes(&json::member(Field::HEADERS, name), value)
     }
 

@@ -42,6 +42,12 @@ fn json_keeps_its_order_and_the_text_of_numbers() {
 }
 
 #[test]
+fn the_header_with_the_id_of_a_record_is_left_out() {
+    let content = Decoder::default().header("Retrial", b"input#1").header("a", b"b").finish();
+    assert_eq!(shown(&content), "headers.a=b");
+}
+
+#[test]
 fn other_text_is_one_field() {
     for text in ["", "1234", "order-17", "12345678", "[1] done", "{\"id\": 1", "x^", "x^2 + y^2"] {
         assert_eq!(decoded(text), format!("v={text}"));
