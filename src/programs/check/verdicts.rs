@@ -25,6 +25,10 @@ const CRASH_LOOP: &str = "committed records lack an output while the program is 
 const TWO_READERS: &str = "records lack an output, and one of two groups that read them has \
     stopped at a bad record. The other may have lost them. Let both get past that record, or \
     leave out this fault with --skip";
+/// Without a group and a commit there is no lag, so only later outputs show that a program has moved past a record.
+const NO_PROGRESS: &str = "records near a bad record lack an output, and the program has neither \
+    committed an offset nor written anything for a later record. It may have stopped there, or \
+    lost them. Let it get past that record, or leave out this fault with --skip";
 
 /// The verdicts of a trial, as far as they concern one of its rounds.
 pub(crate) struct RoundVerdicts<'r, 't> {
@@ -241,6 +245,12 @@ impl<'t> RoundVerdicts<'_, 't> {
                 .any(|record| model.has_first_reader_passed(of, &record.partition, record.offset))
                 .then_some(TWO_READERS);
         }
+        let has_no_lag = self
+            .result(Stall, of)
+            .is_some_and(|lag| matches!(lag.verdict, Some(Verdict::Unknown { .. })));
+        if has_no_lag && !self.is_unexpected(missing) && self.is_ahead(of, missing) {
+            return Some(NO_PROGRESS);
+        }
         let groups = model.history.setup.with_additional(of);
         let keeps_failing = groups.flat_map(|group| &model.group(group).errors).any(|error| {
             error.kind.is_error(PROGRAM_FAILED) && model.last_receipt(&error.node) < Some(error.id)
@@ -253,10 +263,10 @@ impl<'t> RoundVerdicts<'_, 't> {
         if self.is_unexpected(missing) || !self.is_violated(Stall, of) {
             return false;
         }
-        let (model, records) = (self.model(), &missing.records);
-        if !records.is_empty() {
-            return !records.iter().any(|own| model.has_passed(of, &own.partition, own.offset));
+        if !missing.records.is_empty() {
+            return self.is_ahead(of, missing);
         }
+        let model = self.model();
         // A total names no record. A group that never commits always has lag, so it takes more to show that it has stopped.
         let has_stopped = |group: &str| {
             let topics = model.topics_of(group);
@@ -275,6 +285,13 @@ impl<'t> RoundVerdicts<'_, 't> {
         self.blocked().is_some()
             || groups
                 .any(|group| !model.group(group).offset_writes.is_empty() || has_stopped(group))
+    }
+
+    /// True if a violation names records, and the group has moved past none of them.
+    fn is_ahead(&self, of: &str, Violation { records, .. }: &Violation) -> bool {
+        let model = self.model();
+        !records.is_empty()
+            && !records.iter().any(|own| model.has_passed(of, &own.partition, own.offset))
     }
 
     fn is_stalled(&self, of: &str) -> bool {
