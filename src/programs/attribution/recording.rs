@@ -4,10 +4,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use retrial_history::{
-    Event, EventId, EventKind, History, Input, MachineEvent, NO_RESPONSE, NodeName, Output,
+    Event, EventId, EventKind, History, Input, MachineEvent, Medium, NO_RESPONSE, NodeName, Output,
     ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_plan::{EventName, Irregularity, Plan};
@@ -127,6 +128,29 @@ impl Recording {
             groups: groups.collect(),
             aborted: aborted.collect(),
         }
+    }
+
+    /// Returns the machine and the virtual time of the first write to each file.
+    pub fn files(&self) -> Vec<(String, Duration)> {
+        let mut names = BTreeSet::new();
+        let firsts = self.observations.iter().filter_map(|observation| match &observation.fact {
+            Fact::Output(output)
+                if output.medium == Medium::File && names.insert(&output.destination) =>
+            {
+                Some((output.by.to_string(), Duration::from_nanos(observation.at)))
+            }
+            _ => None,
+        });
+        firsts.collect()
+    }
+
+    /// Returns the outputs from which a program has read.
+    pub fn read_back(&self) -> BTreeSet<Arc<str>> {
+        let read = self.observations.iter().filter_map(|observation| match &observation.fact {
+            Fact::ReadBack(output) => Some(Arc::clone(output)),
+            _ => None,
+        });
+        read.collect()
     }
 }
 

@@ -1,14 +1,17 @@
 //! What the names of outputs suggest. A hint decides whether a missing output is a finding or a question, and whether a further
 //! one is asked about.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
+use indexmap::IndexMap;
 use retrial_history::{Field, Medium, Output};
 use retrial_plan::{ContractPlan, Untested};
 
-use super::state::{has_ids, has_only_offsets};
 use crate::judge::{
-    ids::{has_digit, lower_words},
+    ids::{self, has_digit, is_time, lower_words},
     items::payload,
     ledger::{Input, last_name},
     serial::SerialRun,
@@ -184,6 +187,41 @@ pub(super) fn only_output(run: &SerialRun) -> Option<&Arc<str>> {
         _ => files,
     };
     candidates.pop_first().filter(|_| candidates.is_empty())
+}
+
+pub(super) fn has_ids(run: &SerialRun, name: &str) -> bool {
+    run.ledger.writes_to(name).any(|write| !run.ledger.named_in(&write.output.content).is_empty())
+}
+
+/// True if an output has no id of a record, but the name of each input topic and the last offset of each partition, and if
+/// nothing but offsets and times changes in it.
+pub(super) fn has_only_offsets(run: &SerialRun, name: &str) -> bool {
+    let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for field in run.ledger.writes_to(name).flat_map(|write| &write.output.content.fields) {
+        // The number in the name of a file says nothing.
+        if &*field.name != "path" && !is_time(&field.value) {
+            values.entry(&field.name).or_default().insert(&field.value);
+        }
+    }
+    let numbers = |texts: &BTreeSet<&str>| {
+        let parts = texts.iter().flat_map(|text| ids::words(text)).flat_map(|word| word.split('-'));
+        BTreeSet::from_iter(parts.filter_map(|word| word.parse::<i64>().ok()))
+    };
+    let changing = Vec::from_iter(values.values().filter(|texts| texts.len() > 1).map(numbers));
+    let texts = values.iter().flat_map(|(field, texts)| texts.iter().chain([field]));
+    let texts = Vec::from_iter(texts.chain([&name]));
+    let receipts = run.ledger.inputs.iter().flat_map(|input| &input.receipts);
+    let ends = receipts.map(|receipt| (&receipt.delivery.partition, receipt.delivery.offset.0));
+    let ends = IndexMap::<_, _>::from_iter(ends);
+    let highest = ends.values().max().map_or(0, |last| last + 1);
+    !ends.is_empty()
+        && !has_ids(run, name)
+        && changing.len() <= ends.len()
+        && changing.iter().all(|numbers| numbers.last().is_some_and(|most| *most <= highest))
+        && ends.iter().all(|(partition, last)| {
+            changing.iter().any(|numbers| numbers.contains(last) || numbers.contains(&(last + 1)))
+                && texts.iter().any(|text| text.contains(partition.topic.as_str()))
+        })
 }
 
 /// Looks for samples that the program may have rejected, since a serial run cannot tell that from work. Notes those as

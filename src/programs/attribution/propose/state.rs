@@ -4,22 +4,14 @@
 //! So an output is never state if it has the id of a record. Nor is it if it can be compared, unless it has only offsets or
 //! hardly any record changes it. And a program's only output is always its work.
 
-use std::{
-    cell::LazyCell,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{cell::LazyCell, collections::BTreeSet, sync::Arc};
 
 use indexmap::IndexMap;
 use retrial_history::Medium;
 use retrial_plan::ContractPlan;
 
-use super::hints::{is_changelog, of_destination};
-use crate::judge::{
-    ids::{is_time, words},
-    ledger::Write,
-    serial::SerialRun,
-};
+use super::hints::{has_ids, has_only_offsets, is_changelog, of_destination};
+use crate::judge::{ledger::Write, serial::SerialRun};
 
 /// The outputs that a program reads after a restart. They cost a further run, so they are asked for only if they matter.
 pub(super) type AfterRestart<'r> = &'r dyn Fn() -> BTreeSet<Arc<str>>;
@@ -101,43 +93,8 @@ fn is_file(run: &SerialRun, name: &str) -> bool {
     run.ledger.writes_to(name).any(|write| write.output.medium == Medium::File)
 }
 
-pub(super) fn has_ids(run: &SerialRun, name: &str) -> bool {
-    run.ledger.writes_to(name).any(|write| !run.ledger.named_in(&write.output.content).is_empty())
-}
-
 /// True if an output has no id of a record, and the second half of the input leaves it as it is.
 fn is_quiet(run: &SerialRun, name: &str) -> bool {
     let is_early = |write: &Write| write.during < Some(run.ledger.inputs.len() / 2);
     !has_ids(run, name) && run.ledger.writes_to(name).all(is_early)
-}
-
-/// True if an output has no id of a record, but the name of each input topic and the last offset of each partition, and if
-/// nothing but offsets and times changes in it.
-pub(super) fn has_only_offsets(run: &SerialRun, name: &str) -> bool {
-    let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for field in run.ledger.writes_to(name).flat_map(|write| &write.output.content.fields) {
-        // The number in the name of a file says nothing.
-        if &*field.name != "path" && !is_time(&field.value) {
-            values.entry(&field.name).or_default().insert(&field.value);
-        }
-    }
-    let numbers = |texts: &BTreeSet<&str>| {
-        let parts = texts.iter().flat_map(|text| words(text)).flat_map(|word| word.split('-'));
-        BTreeSet::from_iter(parts.filter_map(|word| word.parse::<i64>().ok()))
-    };
-    let changing = Vec::from_iter(values.values().filter(|texts| texts.len() > 1).map(numbers));
-    let texts = values.iter().flat_map(|(field, texts)| texts.iter().chain([field]));
-    let texts = Vec::from_iter(texts.chain([&name]));
-    let receipts = run.ledger.inputs.iter().flat_map(|input| &input.receipts);
-    let ends = receipts.map(|receipt| (&receipt.delivery.partition, receipt.delivery.offset.0));
-    let ends = IndexMap::<_, _>::from_iter(ends);
-    let highest = ends.values().max().map_or(0, |last| last + 1);
-    !ends.is_empty()
-        && !has_ids(run, name)
-        && changing.len() <= ends.len()
-        && changing.iter().all(|numbers| numbers.last().is_some_and(|most| *most <= highest))
-        && ends.iter().all(|(partition, last)| {
-            changing.iter().any(|numbers| numbers.contains(last) || numbers.contains(&(last + 1)))
-                && texts.iter().any(|text| text.contains(partition.topic.as_str()))
-        })
 }

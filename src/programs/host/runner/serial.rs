@@ -11,7 +11,7 @@ use std::{
 
 use retrial_attribution::{Inconclusive, SerialRun, Spec, propose};
 use retrial_env::WallTime;
-use retrial_history::{Breach, ClientEvent, Medium, PROGRAM_FAILED, ProgramEvent};
+use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
 use retrial_plan::payloads::Generator;
 use retrial_plan::{
@@ -273,16 +273,10 @@ fn read_after_restart(first: &Trial, run: impl FnOnce(&Arc<Plan>) -> Trial) -> B
     /// The time for a checkpoint to be completed, and that for a program to start and to restore it.
     const WRITES_WITHIN: Duration = Duration::from_secs(3);
     const RESTORES_WITHIN: Duration = Duration::from_secs(30);
-    let (mut names, mut machines, mut last) = (BTreeSet::new(), BTreeSet::new(), None);
-    for event in &first.history.events {
-        if let Some(output) = event.kind.output().filter(|output| output.medium == Medium::File)
-            && names.insert(&output.destination)
-        {
-            machines.insert(output.by.to_string());
-            last = Some(Duration::from_nanos(event.at) + WRITES_WITHIN);
-        }
-    }
-    let Some(at) = last.map(Span) else { return BTreeSet::new() };
+    let files = recording(&first.history, &first.plan).files();
+    let Some(last) = files.iter().map(|(_, at)| *at).max() else { return BTreeSet::new() };
+    let at = Span(last + WRITES_WITHIN);
+    let machines = BTreeSet::from_iter(files.into_iter().map(|(machine, _)| machine));
     let mut plan = Plan::clone(&first.plan);
     for (index, machine) in machines.into_iter().enumerate() {
         let (id, victim) = (format!("restart-{index}"), Victim::Node(NodeRef::Name(machine)));
@@ -295,11 +289,7 @@ fn read_after_restart(first: &Trial, run: impl FnOnce(&Arc<Plan>) -> Trial) -> B
     }
     (plan.run.end, plan.run.heal) = (End::At(Span(at.0 + RESTORES_WITHIN)), false);
     let trial = run(&Arc::new(plan));
-    let read = trial.history.events.iter().filter_map(|event| match event.kind.program()? {
-        ProgramEvent::ReadBack { output } => Some(Arc::clone(output)),
-        _ => None,
-    });
-    read.collect()
+    recording(&trial.history, &trial.plan).read_back()
 }
 
 /// Returns the records in the order of their planned times. With `is_shuffled`, those of each producer keep only the order
