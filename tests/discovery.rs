@@ -488,7 +488,7 @@ fn a_program_that_reports_an_error_for_every_sample_does_not_pass_unasked() {
 #[test]
 #[ignore = "needs Python"]
 fn the_failure_rate_of_a_stall_counts_the_seeds_on_which_a_long_timer_is_pending() {
-    let flags = ["--env=MODE=quits", "--records", SAMPLE, "--only=error", "--fail-fast"];
+    let flags = ["--env=MODE=quits", "--records", SAMPLE, "--only=error", "--pairs=0"];
     assert_has(&Project::new(&[CONSUMER]).check(1, &flags), &["stalls", "fails on 4 of 4 seeds"]);
 }
 

@@ -251,7 +251,7 @@ fn a_loss_that_only_a_reduction_sees_is_a_finding() {
     let mut plan = Plan::clone(&plan(&skips));
     plan.producers["shop"].key = None;
     let required = vec![Semantics::ExactlyOnce];
-    let options = Options { required, fails_fast: true, threads: 1, ..only(&[Fault::Kill]) };
+    let options = Options { required, threads: 1, ..only(&[Fault::Kill]) };
     let has_loss = |outcome: &Outcome| text(outcome).contains("✗ billing loses work");
     let is_found_late = |seed| {
         plan.run.seed = seed;
@@ -507,7 +507,7 @@ fn a_transactional_loop_is_exactly_once() {
 #[test]
 fn a_crash_is_aimed_at_an_early_commit_and_its_file_fails_until_the_loop_is_fixed() {
     let early = COMMITS_LAST.replace(r#""process", "commit""#, r#""commit", "process""#);
-    let outcome = checked(&plan(&early), &Options { fails_fast: true, ..options() });
+    let outcome = checked(&plan(&early), &only(&[Fault::Kill]));
     let finding = outcome.findings.iter().find(|it| outcome.is_required(it)).unwrap();
     assert_eq!(outcome.title(finding), "billing loses work (committed-before-processing)");
     assert!(text(&outcome).contains("; fails on 4 of 4 seeds"), "{}", text(&outcome));
