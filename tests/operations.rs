@@ -72,13 +72,60 @@ fn a_ledger_is_work_although_the_program_reads_it_back() {
 #[test]
 #[ignore = "needs Python"]
 fn work_among_state_does_not_pass() {
-    for (books, shown) in
-        [("total", "revenue"), ("binary", "invoices.bin"), ("refund", "checkpoints/refund.json")]
-    {
+    for (books, shown) in [
+        ("total", "revenue"),
+        ("binary", "invoices.bin"),
+        ("binary-total", "revenue.bin"),
+        ("refund", "checkpoints/refund.json"),
+    ] {
         let report =
             check("keeps_books", 1, &format!("--only=error --fail-fast --env=BOOKS={books}"));
         assert_has(&report, &[shown]);
     }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_program_may_begin_to_fetch_only_once_there_are_records() {
+    assert_has(&check("waits_for_input", 0, "--only=terminate"), &["✓ billing loses nothing"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_queue_is_state_although_it_has_ids() {
+    for queue in ["file", "spool"] {
+        let report = check("queues", 0, &format!("--only=terminate --env=QUEUE={queue}"));
+        assert_has(&report, &["file queue/*: state"]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_copy_of_a_made_up_record_is_work_unless_it_comes_with_an_error() {
+    let project = Project::new(&[("main.py", PROGRAM)]);
+    let flags = ["--env=MODE=forwards", "--pairs=0", "--only=terminate"];
+    assert_has(&project.check(0, &flags), &["topic later: "]);
+    let report = project.check(1, &[&flags[..], &["--env=BUG=yes"]].concat());
+    assert_has(&report, &["it may have rejected them all"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_operator_excuses_no_wrong_value() {
+    for fault in ["rewind", "recreate-topic"] {
+        let flags = format!("--only={fault},leader-move --fail-fast --expect=file*=best-effort");
+        check("counts_offsets", 0, &flags);
+        let report = check("counts_offsets", 1, &format!("{flags} --env=BUG=yes"));
+        assert_has(&report, &["✗ billing writes a wrong value"]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_value_that_an_unusual_record_does_not_have_is_a_question() {
+    check("charges", 0, "--only=unusual");
+    let report = check("charges", 1, "--only=unusual --env=BUG=yes");
+    assert_has(&report, &["999999", "for bad records"]);
 }
 
 #[test]

@@ -581,8 +581,7 @@ fn reporter(
     const REDUCTION: usize = 6;
     let (began, mut first_round) = (Instant::now(), None);
     let roughly = move |trials: usize| Estimate::Roughly(trials.div_ceil(threads) as u32);
-    move |progress| {
-        match progress {
+    move |progress| match progress {
         Progress::Random(_) if began.elapsed() >= time => ControlFlow::Break(()),
         Progress::Random(done) => {
             let end = began.checked_add(time).map(Estimate::At);
@@ -605,12 +604,13 @@ fn reporter(
         }
         Progress::Doing(what, trials) => updates.status(what, Estimate::Trials(trials)),
         Progress::Results(outcome) => updates.send(Update::Results(Box::new(outcome.clone()))),
-        Progress::Restarting(difference) => updates.send(Update::Note(format!(
-            "    Longer serial runs show more than the first ones: {}. The check begins again, and judges its findings so \
-             far by those.",
-            secrets::mask(difference)
-        ))),
-    }
+        Progress::Restarting(difference) => {
+            let difference = secrets::mask(difference);
+            updates.send(Update::Note(format!(
+                "    Longer serial runs show more than the first ones: {difference}. \
+                 The check begins again, and judges its findings so far by those."
+            )))
+        }
     }
 }
 

@@ -144,13 +144,21 @@ impl Recording {
         firsts.collect()
     }
 
-    /// Returns the outputs from which a program has read.
-    pub fn read_back(&self) -> BTreeSet<Arc<str>> {
-        let read = self.observations.iter().filter_map(|observation| match &observation.fact {
-            Fact::ReadBack(output) => Some(Arc::clone(output)),
-            _ => None,
-        });
-        read.collect()
+    /// Returns the outputs from which a program has read since this virtual time. A member that has received nothing since then
+    /// may yet read its committed offsets, so those are among them.
+    pub fn read_back(&self, since: Duration) -> BTreeSet<Arc<str>> {
+        let mut idle = BTreeSet::from_iter(self.groups.values().flat_map(|group| &group.members));
+        let mut read = BTreeSet::new();
+        for Observation { at, node, fact, .. } in &self.observations {
+            match fact {
+                _ if Duration::from_nanos(*at) < since => {}
+                Fact::ReadBack(output) => _ = read.insert(Arc::clone(output)),
+                Fact::Input(_) => _ = idle.remove(node),
+                _ => {}
+            }
+        }
+        read.extend(idle.into_iter().map(|member| ProgramEvent::offsets_of(member)));
+        read
     }
 }
 

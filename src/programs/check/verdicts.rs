@@ -5,7 +5,7 @@
 
 use std::{cell::OnceCell, time::Duration};
 
-use retrial_history::{Deviation, EventId, PROGRAM_FAILED, Question};
+use retrial_history::{Deviation, EventId, PROGRAM_FAILED, ProgramEvent, Question};
 use retrial_model::Model;
 use retrial_plan::Expectation;
 use retrial_report::{advice, advice_for_operator};
@@ -61,10 +61,15 @@ impl<'t> RoundVerdicts<'_, 't> {
         found.retain(|violation| self.is_assigned(violation, claim));
         if !found.is_empty() {
             return self.violated(claim, found);
-        } else if !self.applies(claim) {
-            return Judgement::Skipped;
         }
         let is_asked = self.questions.iter().any(|question| claim.depends_on(question));
+        if !self.applies(claim) {
+            return if is_asked && claim.symptom == Loss {
+                Judgement::Asked
+            } else {
+                Judgement::Skipped
+            };
+        }
         let all = [
             is_asked.then_some(Judgement::Asked),
             Some(self.without_violations(claim, self.basis(claim, result))),
@@ -83,6 +88,8 @@ impl<'t> RoundVerdicts<'_, 't> {
         let last = violation.why.iter().map(|evidence| evidence.event).max();
         let is_earlier = last.is_some_and(|last| last < self.start);
         let applies = || self.applies(claim);
+        let is_wrong =
+            is_unexpected || (self.operation().is_some() && self.has_other_value(violation));
         match claim.symptom {
             Stall | Blocked | BlockedByNull => self.is_last && applies() && self.is_stalled(of),
             BlockedByRejection => self.is_last && applies(),
@@ -93,9 +100,10 @@ impl<'t> RoundVerdicts<'_, 't> {
                 self.is_last && applies() && is_done && !self.is_stalled(of)
             }
             _ if !is_own => false,
-            AfterRecreation | AfterRewind => applies(),
+            // An operator can make a program skip or repeat work, but not write something else.
+            Loss if is_wrong => true,
+            AfterRecreation | AfterRewind => applies() && !is_wrong,
             _ if self.operation().is_some() && !is_earlier => false,
-            Loss | WrongValue if is_unexpected => true,
             Loss | WrongValue => {
                 applies() && !self.waits(of, violation) && self.ambiguity(of, violation).is_none()
             }
@@ -352,6 +360,15 @@ impl<'t> RoundVerdicts<'_, 't> {
 
     fn is_unexpected(&self, violation: &Violation) -> bool {
         matches!(deviation(self.trial, violation), Some((_, Deviation::Unexpected)))
+    }
+
+    /// True if a record of a violation has caused an output with another value in this round.
+    fn has_other_value(&self, Violation { records, .. }: &Violation) -> bool {
+        let events = self.trial.history.events.iter().filter(|event| event.id >= self.start);
+        events.filter_map(|event| event.kind.program()).any(|event| {
+            let ProgramEvent::Differed { of, .. } = event else { return false };
+            records.iter().any(|own| own.partition == of.partition && own.offset == of.offset)
+        })
     }
 
     fn is_violated(&self, symptom: Symptom, of: &str) -> bool {

@@ -328,7 +328,7 @@ pub enum Untested<'n> {
     Intermediate(&'n str),
     /// What a program writes to this output beside all that is owed.
     Unexpected(&'n str),
-    /// What it writes to this output for a record that is malformed, or lacks its key or value.
+    /// What it writes to this output for a record that is malformed or unusual, or lacks its key or value.
     OfBadRecords(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),

@@ -78,7 +78,7 @@ impl<'q> Questions<'q> {
                 self.unexpected(write, waiver_line(doubt, &write.output.destination));
             question.what += match doubt {
                 Doubt::Further => "",
-                Doubt::OfBadRecord => ", for a record that is malformed or lacks its key or value",
+                Doubt::OfBadRecord => ", for a record that is malformed, has an unusual field, or lacks its key or value",
                 Doubt::AfterAlternative => ", after its record was put aside",
                 Doubt::Reversed => {
                     ", after an output of its record and key that usually follows it"

@@ -8,8 +8,9 @@ use std::{
 
 use indexmap::IndexMap;
 use retrial_history::{Field, Medium, Output};
-use retrial_plan::{ContractPlan, Untested};
+use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
 
+use super::state::is_opaque;
 use crate::judge::{
     ids::{self, has_digit, is_time, lower_words},
     items::payload,
@@ -177,8 +178,7 @@ pub(super) fn only_output(run: &SerialRun) -> Option<&Arc<str>> {
         }
     }
     let is_offsets = |name: &&Arc<str>| {
-        has_only_offsets(run, name)
-            || (run.unreadable(name).is_some() && name.starts_with("file ") && !has_ids(run, name))
+        has_only_offsets(run, name) || (is_opaque(run, name) && !has_ids(run, name))
     };
     let mut candidates = match (files.is_empty(), streams.is_empty()) {
         _ if !others.iter().all(is_offsets) => return None,
@@ -224,18 +224,53 @@ pub(super) fn has_only_offsets(run: &SerialRun, name: &str) -> bool {
         })
 }
 
+/// True if a text has one of these words.
+fn has(text: &str, marks: &[&str]) -> bool {
+    let text = text.to_lowercase();
+    text.split(|character: char| !character.is_alphanumeric()).any(|word| marks.contains(&word))
+}
+
+/// True if all of these outputs are topics with a copy of each record, and the program says more about each: in further fields, or
+/// in a line with a complaint. That is what a dead-letter handler does. A plain copy is work.
+fn puts_aside(run: &SerialRun, outputs: &BTreeSet<&str>) -> bool {
+    let inputs = &run.ledger.inputs;
+    let mut remarked = BTreeSet::<usize>::new();
+    for write in &run.ledger.writes {
+        let (Output { destination, medium, content, .. }, works) =
+            (&*write.output, run.causes(write));
+        let values = || content.fields.iter().map(|field| &*field.value);
+        if outputs.contains(&**destination) {
+            let (written, own) = (lower_words(values()), works.iter().map(|work| &inputs[*work]));
+            let is_copied = |input: &Input| {
+                lower_words(payload(&input.content).map(|field| &*field.value)).is_subset(&written)
+            };
+            if *medium != Medium::Topic || !own.clone().all(is_copied) {
+                return false;
+            }
+            let all = own.flat_map(|input| &input.content.fields).map(|field| &*field.value);
+            let received = lower_words(all);
+            let is_remark = |word: &String| !has_digit(word) && !received.contains(word);
+            remarked.extend(works.iter().filter(|_| written.iter().any(is_remark)));
+        } else if values().any(|text| {
+            has(text, &COMPLAINTS)
+                || has(text, &DEAD_LETTERS)
+                || text.contains("Error")
+                || text.contains("Exception")
+        }) {
+            remarked.extend(works);
+        }
+    }
+    remarked.len() == inputs.len()
+}
+
 /// Looks for samples that the program may have rejected, since a serial run cannot tell that from work. Notes those as
 /// untested. If it may have rejected all, returns that, with the remedy. What the scenario requires itself is work.
 pub(super) fn rejection(
+    plan: &Plan,
     given: &ContractPlan,
     contract: &mut ContractPlan,
     run: &SerialRun,
 ) -> Option<String> {
-    let has = |text: &str, marks: &[&str]| {
-        text.to_lowercase()
-            .split(|character: char| !character.is_alphanumeric())
-            .any(|word| marks.contains(&word))
-    };
     let required: Vec<_> =
         contract.causes.iter().filter(|cause| !contract.ask.contains_key(&cause.output)).collect();
     let is_own = |name: &str| given.level_of(name).is_some() && !given.is_outdated;
@@ -278,6 +313,13 @@ pub(super) fn rejection(
             "each sample causes an output that says `{status}`, so the program may have rejected them all"
         );
         rejected.push((Untested::Sample("that succeeds").to_string(), why));
+    }
+    let is_made_up = plan.producers.values().any(|own| own.value.0 == ProducerPlan::MADE_UP_VALUE);
+    let outputs = BTreeSet::from_iter(required.iter().map(|cause| &*cause.output));
+    if is_made_up && !outputs.iter().any(|name| is_own(name)) && puts_aside(run, &outputs) {
+        let why = "it only passes on each made-up record with an error or further fields, so it may have rejected them all. \
+                   Pass records that it accepts with --records";
+        rejected.push((Untested::Sample("that succeeds").to_string(), why.into()));
     }
     if !contract.merged.is_empty()
         && required.iter().all(|cause| {

@@ -45,7 +45,7 @@ use retrial_plan::{
 };
 
 use self::outputs::{IS_NOT_GENERATED, Obstacle, Proposed, Runs};
-use self::state::{AfterRestart, State};
+use self::state::{AfterRestart, State, is_opaque};
 pub(crate) use self::{
     hints::{FAILURES, is_failure},
     ids::ids_line,
@@ -164,7 +164,7 @@ fn propose_split(
     let effects = plan.groups.get(name).map(|group| &group.effect);
     let has_effects = !effects.unwrap_or_else(|| &plan.callers[name].effect).is_empty();
     let only_output = hints::only_output(&runs[0]).filter(|_| !has_effects);
-    let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
+    let mut obstacles = Vec::new();
     let (mut matches, state) =
         (BTreeMap::new(), State::new(runs, after_restart, has_effects || only_output.is_some()));
     for output in names {
@@ -179,6 +179,9 @@ fn propose_split(
             contract.state.push(output.to_string());
             continue;
         } else if runs[0].unreadable(output).is_some() {
+            obstacles.extend(
+                (may_be_state && is_opaque(&runs[0], output)).then_some((output, None, hint, true)),
+            );
             continue;
         }
         let given_mask = contract.mask_of(output).to_vec();
@@ -186,26 +189,9 @@ fn propose_split(
         let mask = merged::mask(&contract, output, given_mask.clone());
         let mut found = match proposer.propose(mask) {
             Ok(found) => found,
-            Err(obstacle)
-                if may_be_state && obstacle.is_of_timing() && state.is_read_back(output) =>
-            {
-                contract.state.push(output.to_string());
-                continue;
-            }
             Err(obstacle) => {
-                let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
-                let own = Inconclusive { output: output.to_string(), is_disagreement };
-                let is_final = matches!(obstacle, Obstacle::NotGenerated);
-                inconclusive.extend((hint.is_none() && !is_final).then_some(own));
-                match obstacle {
-                    Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
-                    Obstacle::NotGenerated => {
-                        _ = contract.untested.insert(output.to_string(), IS_NOT_GENERATED.into())
-                    }
-                    Obstacle::Disagreement(why) | Obstacle::Other(why) => {
-                        _ = contract.untested.insert(output.to_string(), why)
-                    }
-                }
+                let may_be_state = may_be_state && obstacle.is_of_timing();
+                obstacles.push((output, Some(obstacle), hint, may_be_state));
                 continue;
             }
         };
@@ -227,6 +213,28 @@ fn propose_split(
             None => _ = contract.require.insert(output.to_string(), Level::AtLeastOnce),
         }
     }
+    let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
+    for (output, obstacle, hint, may_be_state) in obstacles {
+        if may_be_state && state.is_judged_indirectly(output, plan, &contract) {
+            contract.state.push(output.to_string());
+            continue;
+        }
+        // The spec says why an unreadable output is not judged.
+        let Some(obstacle) = obstacle else { continue };
+        let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
+        let own = Inconclusive { output: output.to_string(), is_disagreement };
+        let is_final = matches!(obstacle, Obstacle::NotGenerated);
+        inconclusive.extend((hint.is_none() && !is_final).then_some(own));
+        match obstacle {
+            Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
+            Obstacle::NotGenerated => {
+                _ = contract.untested.insert(output.to_string(), IS_NOT_GENERATED.into())
+            }
+            Obstacle::Disagreement(why) | Obstacle::Other(why) => {
+                _ = contract.untested.insert(output.to_string(), why)
+            }
+        }
+    }
     state.widen(&mut contract);
     matches.retain(|cause, _| !contract.by_final_value.contains(&contract.causes[*cause].output));
     variables::add(&mut contract.causes, &matches);
@@ -236,7 +244,8 @@ fn propose_split(
     contract.causes.sort_by_key(|cause| {
         (cause.sample.is_none(), cause.sample.as_ref().map(|name| (name.len(), name.clone())))
     });
-    let rejection = hints::rejection(&given, &mut contract, &runs[0]).filter(|_| !has_effects);
+    let rejection =
+        hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
 }
 

@@ -1,17 +1,22 @@
 //! Tells a program's state from its work.
 //!
 //! State is what a program writes in order to read it back. But ledgers and totals are read back too, and are work all the same.
-//! So an output is never state if it has the id of a record. Nor is it if it can be compared, unless it has only offsets or
-//! hardly any record changes it. And a program's only output is always its work.
+//! So an output is never state if the id of a record stays in it, or if it is the program's only one. It is state if it can have
+//! no work: it has only offsets, or hardly any record changes it. Any other output is compared. If that is not possible, it is
+//! state only if there is a way in which the other outputs depend on it. Otherwise nothing would judge it, which is a question.
 
-use std::{cell::LazyCell, collections::BTreeSet, sync::Arc};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use indexmap::IndexMap;
-use retrial_history::Medium;
-use retrial_plan::ContractPlan;
+use retrial_history::{Field, Medium, ProgramEvent};
+use retrial_plan::{ContractPlan, Plan, matches_pattern};
 
 use super::hints::{has_ids, has_only_offsets, is_changelog, of_destination};
-use crate::judge::{ledger::Write, serial::SerialRun};
+use crate::judge::{ledger::Write, serial::SerialRun, template::SERIAL};
 
 /// The outputs that a program reads after a restart. They cost a further run, so they are asked for only if they matter.
 pub(super) type AfterRestart<'r> = &'r dyn Fn() -> BTreeSet<Arc<str>>;
@@ -45,19 +50,53 @@ impl<'r> State<'r> {
     /// True if an output is state, whether or not it could be compared.
     pub fn is_evident(&self, name: &Arc<str>) -> bool {
         let run = &self.runs[0];
-        let is_opaque = is_file(run, name) && run.unreadable(name).is_some();
         // Without a restart, so that a file which only marks a start costs no run.
-        let is_quiet =
-            || self.runs.iter().all(|run| is_quiet(run, name)) && run.read_back.contains(name);
-        (is_opaque || has_only_offsets(run, name) || is_quiet()) && self.is_read_back(name)
+        let is_quiet = || self.is_quiet(name) && run.read_back.contains(name);
+        (has_only_offsets(run, name) || is_quiet()) && self.is_read_back(name)
     }
 
-    /// True if the program reads an output back that has no ids, and has other work that can show whether it does so correctly.
-    pub fn is_read_back(&self, name: &Arc<str>) -> bool {
+    /// True if an output that cannot be compared is state. `contract` has the causes of those that can.
+    pub fn is_judged_indirectly(
+        &self,
+        name: &Arc<str>,
+        plan: &Plan,
+        contract: &ContractPlan,
+    ) -> bool {
+        let run = &self.runs[0];
+        if has_ids(run, name) {
+            return is_drained(run, name) && self.is_read_back(name);
+        }
+        let is_running = |(field, pattern): (&String, &String)| {
+            !field.starts_with(Field::HEADERS)
+                && (pattern.contains("{+") || pattern.contains(SERIAL))
+        };
+        let is_stateful = plan.has_followers()
+            || contract.causes.iter().flat_map(|cause| &cause.content).any(is_running);
+        self.is_read_back(name)
+            && (is_stateful
+                || !is_file(run, name)
+                || self.is_quiet(name)
+                || self.has_position(name, plan))
+    }
+
+    /// True if the writer of a file has to know by itself where its input continues. A web service need not, and neither does a
+    /// consumer that resumes from the committed offsets of its group.
+    fn has_position(&self, name: &str, plan: &Plan) -> bool {
+        self.runs[0].ledger.writes_to(name).map(|write| &*write.output.by).all(|machine| {
+            !plan.servers.contains_key(machine)
+                && !self.after_restart.contains(&ProgramEvent::offsets_of(machine))
+        })
+    }
+
+    fn is_quiet(&self, name: &str) -> bool {
+        self.runs.iter().all(|run| is_quiet(run, name))
+    }
+
+    /// True if the program reads an output back, and has other work that can show whether it does so correctly.
+    fn is_read_back(&self, name: &Arc<str>) -> bool {
         let run = &self.runs[0];
         self.has_work
             && !is_changelog(name)
-            && !has_ids(run, name)
             && (run.read_back.contains(name)
                 || (is_file(run, name) && self.after_restart.contains(name)))
     }
@@ -80,8 +119,8 @@ impl<'r> State<'r> {
             directory.map_or(name.clone(), |directory| format!("{directory}*"))
         });
         contract.state = BTreeSet::from_iter(widened).into_iter().collect();
-        let state = ContractPlan { state: contract.state.clone(), ..ContractPlan::default() };
-        let is_work = |name: &str| state.state_pattern(name).is_none();
+        let state = &contract.state;
+        let is_work = |name: &str| state.iter().all(|pattern| !matches_pattern(pattern, name));
         let keep_work = |table: &mut IndexMap<String, _>| table.retain(|name, _| is_work(name));
         keep_work(&mut contract.background);
         keep_work(&mut contract.at_start);
@@ -91,6 +130,24 @@ impl<'r> State<'r> {
 
 fn is_file(run: &SerialRun, name: &str) -> bool {
     run.ledger.writes_to(name).any(|write| write.output.medium == Medium::File)
+}
+
+/// True if the last version of each file of an output has no id of a record, as with a queue once all is done.
+fn is_drained(run: &SerialRun, name: &str) -> bool {
+    let versions = run.ledger.writes_to(name).map(|write| {
+        let fields = write.output.content.fields.iter();
+        let (paths, content): (Vec<_>, Vec<_>) = fields.partition(|field| &*field.name == "path");
+        let has_ids = content.iter().any(|field| !run.ledger.ids.find_in(field).is_empty());
+        let is_empty = content.iter().all(|field| field.value.is_empty());
+        let is_named = paths.iter().any(|path| !run.ledger.ids.find_in(path).is_empty());
+        (paths.first().map(|path| &path.value), !has_ids && (is_empty || !is_named))
+    });
+    is_opaque(run, name) && BTreeMap::from_iter(versions).into_values().all(|is_drained| is_drained)
+}
+
+/// True for a file whose content cannot be compared.
+pub(super) fn is_opaque(run: &SerialRun, name: &str) -> bool {
+    is_file(run, name) && run.unreadable(name).is_some()
 }
 
 /// True if an output has no id of a record, and the second half of the input leaves it as it is.

@@ -178,6 +178,24 @@ proptest! {
     }
 
     #[test]
+    fn an_unusual_record_excuses_only_its_own_value(
+        sink in select(&SINKS[..5]),
+        value in select(&["", "null", "lampxxxx"][..]),
+        written in select(&["null", "lampxxxx", "lamp", "desk"][..]),
+        text in select(&["null", "lampxxxx", "desk"][..]),
+        amount in select(&["25", "25", "0", "999999"][..]),
+    ) {
+        let output = |sku: &str, text: &str, amount: &str, record| {
+            write(sink, &format!("id=order-# sku={sku} text=one~{text} amount={amount}"), record)
+        };
+        let field = if value.is_empty() { String::new() } else { format!("value.sku={value}") };
+        let steps = format!("4 unusual {field}; {}", output(written, text, amount, 4));
+        let verdict = judge_with("", |record, _| output("lamp", "lamp", "25", record), ALL, &steps);
+        let own = if value.is_empty() { "null" } else { value };
+        prop_assert_eq!(passes(&verdict), [written, text, amount] == [own, own, "25"], "{}", verdict);
+    }
+
+    #[test]
     fn a_quoted_record_has_each_value_after_its_own_name(values in Just(["order-3", "3", "lamp"]).prop_shuffle()) {
         let [id, n, sku] = values;
         let text = format!(r#"failed: {{"sku": "{sku}", "id": "{id}", "n": {n}}}"#);

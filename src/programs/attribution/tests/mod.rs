@@ -82,7 +82,9 @@ fn history(plan: &Plan, steps: &str) -> History {
                 ("malformed", Irregularity::Malformed),
                 ("keyless", Irregularity::MissingKey),
                 ("tombstone", Irregularity::Tombstone),
+                ("unusual", Irregularity::Unusual),
             ];
+            let (rest, fields) = rest.split_once(' ').unwrap_or((rest, ""));
             if let Some((_, with)) = defect.into_iter().find(|(name, _)| *name == rest) {
                 let waived = ProgramEvent::Waived { record: record.clone(), with: Some(with) };
                 history.append("shop".into(), None, waived.into());
@@ -96,6 +98,9 @@ fn history(plan: &Plan, steps: &str) -> History {
             let content = match rest {
                 "malformed" => content(&format!("key=key-{number}9999 value.id=malformed")),
                 "tombstone" => content(&format!("key=key-{number}9999")),
+                "unusual" => content(&format!(
+                    "key=key-{number}9999 value.id=order-{number} value.n={number} {fields}"
+                )),
                 "keyless" => {
                     content(&format!("value.id=order-{number} value.n={number} value.sku=lamp"))
                 }

@@ -485,8 +485,15 @@ impl<'p> Draft<'p> {
         }
     }
 
-    /// Notes when the program had a position in each of its input topics, or listened for requests.
-    pub fn learn_start(&mut self, trial: &Trial) {
+    /// Notes when the program had a position in each of its input topics, or listened for requests. `start` is the second of the
+    /// first probe.
+    ///
+    /// A program that works in batches may fetch only once there are records, and so is later than any start. That is assumed if
+    /// it follows the first probe closely and misses nothing, or is late again after the probes have been put off for it.
+    pub fn learn_start(&mut self, trial: &Trial, start: u64) {
+        /// The seconds that a batch may follow its first record.
+        const BATCH_DELAY: u64 = 10;
+        let is_put_off = self.ready == start;
         let mut waiting: SortedSet<&str> =
             self.input.chains.iter().filter_map(|it| it.samples[0].topic.as_deref()).collect();
         let piped =
@@ -503,7 +510,14 @@ impl<'p> Draft<'p> {
                 _ => false,
             };
             if is_new {
-                self.ready = event.at.div_ceil(SECOND) + HEAD_START;
+                let at = event.at.div_ceil(SECOND);
+                let follows_probe = match event.kind.client() {
+                    Some(ClientEvent::PositionSet { offset, .. }) if at > start => {
+                        offset.0 == 0 && (is_put_off || at <= start + BATCH_DELAY)
+                    }
+                    _ => false,
+                };
+                self.ready = if follows_probe { start } else { at + HEAD_START };
             }
         }
     }

@@ -261,7 +261,7 @@ impl Search<'_> {
                 .iter()
                 .all(|service| service.group.is_none() || !service.groups.is_empty());
             let has_other_samples = has_other_samples && draft.choose_samples();
-            draft.learn_start(&trial);
+            draft.learn_start(&trial, start);
             if has_other_samples || draft.ready > start {
                 self.drop_unencodable()?;
                 continue;

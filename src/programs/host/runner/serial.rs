@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use retrial_attribution::{Inconclusive, SerialRun, Spec, propose};
+use retrial_attribution::{Inconclusive, Recording, SerialRun, Spec, propose};
 use retrial_env::WallTime;
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
@@ -270,10 +270,10 @@ fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
 
 /// Repeats a run with a restart of each program soon after all its files have been written, and returns the outputs that they read.
 fn read_after_restart(first: &Trial, run: impl FnOnce(&Arc<Plan>) -> Trial) -> BTreeSet<Arc<str>> {
-    /// The time for a checkpoint to be completed, and that for a program to start and to restore it.
+    /// The time for a checkpoint to be completed, and that for a program to start, to outlast its old session of 45 seconds, and to resume.
     const WRITES_WITHIN: Duration = Duration::from_secs(3);
-    const RESTORES_WITHIN: Duration = Duration::from_secs(30);
-    let files = recording(&first.history, &first.plan).files();
+    const RESTORES_WITHIN: Duration = Duration::from_secs(75);
+    let files = Recording::of(&first.history, &first.plan, |_| None).files();
     let Some(last) = files.iter().map(|(_, at)| *at).max() else { return BTreeSet::new() };
     let at = Span(last + WRITES_WITHIN);
     let machines = BTreeSet::from_iter(files.into_iter().map(|(machine, _)| machine));
@@ -289,7 +289,7 @@ fn read_after_restart(first: &Trial, run: impl FnOnce(&Arc<Plan>) -> Trial) -> B
     }
     (plan.run.end, plan.run.heal) = (End::At(Span(at.0 + RESTORES_WITHIN)), false);
     let trial = run(&Arc::new(plan));
-    recording(&trial.history, &trial.plan).read_back()
+    Recording::of(&trial.history, &trial.plan, |_| None).read_back(at.0)
 }
 
 /// Returns the records in the order of their planned times. With `is_shuffled`, those of each producer keep only the order

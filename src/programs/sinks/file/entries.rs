@@ -14,6 +14,8 @@ const MAX_ENTRIES: usize = 1_000_000;
 /// How much of an unreadable file is searched for texts after each change.
 const SEARCHED_BYTES: usize = 2_048;
 
+const BINARY: &str = "it is neither text nor gzip";
+
 /// A change of an entry, before its text is decoded.
 pub(super) struct EntryChange {
     /// The path at which its file was written. Rotation does not change it.
@@ -104,6 +106,8 @@ pub(super) struct File {
     pub appends: bool,
     pub is_mapped: bool,
     is_binary: bool,
+    /// True if it has been reported as binary, and not yet as removed.
+    is_unreadable: bool,
     /// True if it was text before a power loss, which may have left anything in it.
     is_damaged: bool,
 }
@@ -122,6 +126,7 @@ impl File {
             appends: false,
             is_mapped: false,
             is_binary: false,
+            is_unreadable: false,
             is_damaged: false,
         }
     }
@@ -174,6 +179,8 @@ impl File {
         let (mirror, mut inflater) =
             (std::mem::take(&mut self.mirror), std::mem::take(&mut self.inflater));
         let result = match (&mirror.problem, inflater.content(&mirror.bytes)) {
+            // Its last version is then empty.
+            _ if !mirror.exists && std::mem::take(&mut self.is_unreadable) => Err(BINARY),
             (Some(problem), _) => Err(problem.as_str()),
             _ if self.is_mapped => Err("it is mapped into memory"),
             (None, None) => Err("its compressed content is damaged or too large"),
@@ -183,6 +190,7 @@ impl File {
         let is_scratch = names::is_in_temporary_directory(&self.path) && !self.has_entries();
         if let Some(why) = result.err().filter(|_| !is_scratch) {
             changes.push_unknown(&self.path, why, &mirror.bytes);
+            self.is_unreadable = mirror.exists && why == BINARY && !self.has_entries();
         }
         let is_final = result.unwrap_or(true);
         (self.mirror, self.inflater) = (mirror, inflater);
@@ -199,7 +207,7 @@ impl File {
         let rest = &content[self.done.0..];
         self.is_binary = self.is_binary || !self.is_damaged && text::is_binary(rest);
         if self.is_binary {
-            return Err("it is neither text nor gzip");
+            return Err(BINARY);
         }
         if state == State::Open && self.is_unfinished(content) {
             return Ok(false);

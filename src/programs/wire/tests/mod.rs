@@ -82,7 +82,8 @@ impl Process {
     }
 
     fn note(&mut self, events: &[(NodeName, EventKind)]) {
-        for (node, event) in events {
+        let offsets = ProgramEvent::ReadBack { output: ProgramEvent::offsets_of("app") };
+        for (node, event) in events.iter().filter(|(_, event)| event.program() != Some(&offsets)) {
             let node = node.strip_prefix("app").unwrap();
             self.events.push(format!("{node} {}", text(event)).trim().to_owned());
         }
