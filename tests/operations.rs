@@ -92,6 +92,13 @@ fn a_program_may_begin_to_fetch_only_once_there_are_records() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_stop_at_a_bad_record_is_no_loss_if_nothing_shows_how_far_the_program_is() {
+    let report = check("never_commits", 1, "--only=tombstone --fail-fast");
+    assert_has(&report, &["? program loses nothing", "neither committed an offset"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_queue_is_state_although_it_has_ids() {
     for queue in ["file", "spool"] {
         let report = check("queues", 0, &format!("--only=terminate --env=QUEUE={queue}"));

@@ -26,6 +26,11 @@ struct Chain<'i, 'a> {
 pub(super) fn lost(case: &Case<'_>, caller: &str, all: &[RequestLost<'_>]) -> Vec<Violation> {
     let chain = Chain::new(case, caller, all[0].hop);
     let grouped = group(all.iter().map(|it| (it.request, chain.why_lost(it.request))));
+    // An earlier hop may still have the last requests, as a replication slot has for a reader that has failed.
+    let is_lost = |request: &&Request| all.iter().any(|lost| lost.request.number == request.number);
+    let accepted = case.requests.of(caller).filter(|request| request.accepted.is_some());
+    let has_stopped =
+        all.len() > 1 && accepted.skip_while(|own| !is_lost(own)).all(|own| is_lost(&own));
     let violations = grouped.map(|(hop, requests, reason)| {
         if reason.cause == Cause::FailedInPart {
             let missing = &chain.hops[hop].name;
@@ -36,8 +41,13 @@ pub(super) fn lost(case: &Case<'_>, caller: &str, all: &[RequestLost<'_>]) -> Ve
             .min(chain.via)
             .checked_sub(1)
             .map(|before| format!(" reached {}, but", chain.hops[before].name));
+        let doubt = match has_stopped && (hop, reason.cause) == (chain.last, Cause::LostBetweenHops)
+        {
+            true => ". No later one did, so they may be waiting for a program that has stopped",
+            false => "",
+        };
         let what = format!(
-            "accepted {requests}{} never reached {}",
+            "accepted {requests}{} never reached {}{doubt}",
             before.unwrap_or_default(),
             chain.hops[hop].name
         );
