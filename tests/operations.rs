@@ -75,7 +75,9 @@ fn work_among_state_does_not_pass() {
     for (books, shown) in [
         ("total", "revenue"),
         ("binary", "invoices.bin"),
-        ("binary-total", "revenue.bin"),
+        ("binary-total", "revenue.bin is not tested"),
+        ("beside-checkpoint", "revenue.bin is not tested"),
+        ("in-queue", "revenue.bin is not tested"),
         ("refund", "checkpoints/refund.json"),
     ] {
         let report =
@@ -133,6 +135,18 @@ fn a_value_that_an_unusual_record_does_not_have_is_a_question() {
     check("charges", 0, "--only=unusual");
     let report = check("charges", 1, "--only=unusual --env=BUG=yes");
     assert_has(&report, &["999999", "for bad records"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn the_fields_of_an_unusual_record_may_be_copied_each_to_its_own_place() {
+    let project = Project::new(&[("main.py", PROGRAM)]);
+    let sample = SAMPLE.replace(r#""amount": 25"#, r#""item": "lamp", "quantity": 1, "line": 1"#);
+    let flags =
+        ["--env=MODE=copies_everywhere", "--pairs=0", "--only=unusual", "--records", &sample];
+    project.check(0, &flags);
+    let report = project.check(1, &[&flags[..], &["--env=BUG=yes"]].concat());
+    assert_has(&report, &["further writes to topic invoices for bad records"]);
 }
 
 #[test]

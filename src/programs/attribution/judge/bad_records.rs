@@ -6,20 +6,21 @@
 //!
 //! The other comparisons leave out exactly the writes that are for a bad record, so each write is accounted for once.
 
-use std::{cell::LazyCell, collections::BTreeSet};
+use std::cell::LazyCell;
 
 use retrial_history::{Change, Field, Medium};
 use retrial_plan::{Irregularity, Occasion};
 
 use crate::judge::{
     Judge,
-    alternatives::{has_subtree, is_copy, locate, quotes},
+    alternatives::{has_subtree, quotes},
     expected,
     ids::InputIndex,
-    items::{Item, payload},
-    ledger::{Input, Write, last_name},
+    items::Item,
+    ledger::{Input, Write},
     spec::Destination,
-    template::{Fields, Known, differences, is_null, read, read_value},
+    template::{Known, differences, is_null, read, read_value},
+    variations::Variations,
 };
 
 impl Judge<'_> {
@@ -160,17 +161,7 @@ impl Judge<'_> {
         let Some(usual) = (0..inputs.len()).find(is_usual).filter(|_| item.named == [work]) else {
             return false;
         };
-        let [usual, unusual] = [usual, work].map(|work| {
-            let leaves = payload(&inputs[work].content);
-            Fields::from_iter(leaves.map(|leaf| (leaf.name.to_string(), leaf.value.to_string())))
-        });
-        let paths = BTreeSet::from_iter(usual.keys().chain(unusual.keys()));
-        let variations = paths.into_iter().map(|path| Variation {
-            name: last_name(path),
-            usual: usual.get(path),
-            unusual: unusual.get(path).filter(|value| !is_null(value)),
-        });
-        let variations = Vec::from_iter(variations.filter(|own| own.usual != own.unusual));
+        let variations = Variations::between(&inputs[usual], &inputs[work]);
         self.owed(destination, work).any(|(_, owed)| {
             let expected = expected(destination, owed, inputs[work].slots());
             let different = differences(&item.fields, &expected);
@@ -178,10 +169,10 @@ impl Judge<'_> {
                 let (expected, actual) = (expected.get(name), item.fields.get(name));
                 match different.contains(&name) {
                     true => {
-                        variations.iter().any(|own| own.explains(name, expected, actual))
+                        variations.explain(name, expected, actual)
                             || actual.is_some_and(|text| quotes(text, &inputs[work].content))
                     }
-                    false => variations.iter().all(|own| !own.is_stale(name, actual)),
+                    false => actual.is_none_or(|actual| !variations.is_stale(name, actual)),
                 }
             })
         })
@@ -208,46 +199,6 @@ impl Judge<'_> {
                 || input.has_value(value)
                 || is_of_envelope(name, value)
         })
-    }
-}
-
-/// A field in which an unusual record differs from a usual one of its sample. A value is `None` if it is absent or null.
-struct Variation<'v> {
-    /// See [`last_name`].
-    name: String,
-    usual: Option<&'v String>,
-    unusual: Option<&'v String>,
-}
-
-impl Variation<'_> {
-    /// How programs write an absent value: as the null of their language or, like Go and Protobuf, as the zero of its type.
-    const ABSENT: [&'static str; 9] =
-        ["", "null", "None", "nil", "<nil>", "undefined", "0", "0.0", "false"];
-
-    /// True if a field of an output has the unusual value wherever the usual output has the usual one.
-    fn explains(&self, name: &str, expected: Option<&String>, actual: Option<&String>) -> bool {
-        let actual = actual.map_or("", String::as_str);
-        let spellings = self.unusual.map_or(Vec::from(Self::ABSENT), |value| vec![value]);
-        // Many JSON parsers read every number as a double (RFC 8259, section 6).
-        let is_same = |value: &str| {
-            is_copy(actual, value)
-                || value.parse::<f64>().is_ok_and(|number| actual.parse() == Ok(number))
-        };
-        spellings.into_iter().any(|unusual| match (self.usual, expected) {
-            (None, None) => last_name(name) == self.name && is_same(unusual),
-            (Some(usual), Some(expected)) if is_copy(expected, usual) => is_same(unusual),
-            (Some(usual), Some(expected)) => locate(expected, usual).is_some_and(|at| {
-                actual == [&expected[..at], unusual, &expected[at + usual.len()..]].concat()
-            }),
-            _ => false,
-        })
-    }
-
-    /// True if the field of an output with this name still has the usual value, as when it is left from the record before.
-    fn is_stale(&self, name: &str, actual: Option<&String>) -> bool {
-        last_name(name) == self.name
-            && actual.zip(self.usual).is_some_and(|(actual, usual)| is_copy(actual, usual))
-            && !self.explains(name, actual, actual)
     }
 }
 

@@ -29,6 +29,7 @@
 //! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
+//! | `variations` | how an output may follow the fields of an unusual record |
 //! | `doubtful` | those of them that only their owner can decide |
 
 pub mod alternatives;
@@ -49,6 +50,7 @@ pub mod texts;
 pub mod totals;
 pub mod unexpected;
 pub mod variables;
+mod variations;
 
 use retrial_history::{Change, Field, Medium, Output, Standing};
 use retrial_plan::{Alternative, Occasion, Plan, ProducerPlan};

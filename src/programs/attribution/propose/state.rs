@@ -72,11 +72,21 @@ impl<'r> State<'r> {
         };
         let is_stateful = plan.has_followers()
             || contract.causes.iter().flat_map(|cause| &cause.content).any(is_running);
-        self.is_read_back(name)
-            && (is_stateful
-                || !is_file(run, name)
-                || self.is_quiet(name)
-                || self.has_position(name, plan))
+        let is_checkpoint =
+            || self.is_only_checkpoint(name) && (is_stateful || self.has_position(name, plan));
+        self.is_read_back(name) && (!is_file(run, name) || self.is_quiet(name) || is_checkpoint())
+    }
+
+    /// True unless a file outside of this one's directory may be the checkpoint. Nothing would then show which of them is needed.
+    fn is_only_checkpoint(&self, name: &Arc<str>) -> bool {
+        let (run, own) = (&self.runs[0], directories(name).next().unwrap_or(name));
+        let mut others = run.destinations().into_iter().filter(|other| !other.starts_with(own));
+        !others.any(|other| {
+            (is_opaque(run, other) || has_only_offsets(run, other))
+                && !has_ids(run, other)
+                && !self.is_quiet(other)
+                && self.is_read_back(other)
+        })
     }
 
     /// True if the writer of a file has to know by itself where its input continues. A web service need not, and neither does a
@@ -112,10 +122,8 @@ impl<'r> State<'r> {
         });
         let others = Vec::from_iter(others);
         let widened = contract.state.iter().map(|name| {
-            let directories = name.match_indices('/').map(|(at, _)| &name[..=at]);
-            // `/tmp` and the like are shared with everything else.
-            let mut own = directories.skip(if name.starts_with("file /") { 2 } else { 0 });
-            let directory = own.find(|own| others.iter().all(|other| !other.starts_with(own)));
+            let directory =
+                directories(name).find(|own| others.iter().all(|other| !other.starts_with(own)));
             directory.map_or(name.clone(), |directory| format!("{directory}*"))
         });
         contract.state = BTreeSet::from_iter(widened).into_iter().collect();
@@ -132,17 +140,28 @@ fn is_file(run: &SerialRun, name: &str) -> bool {
     run.ledger.writes_to(name).any(|write| write.output.medium == Medium::File)
 }
 
-/// True if the last version of each file of an output has no id of a record, as with a queue once all is done.
+/// True if each file of an output is like a queue: once the ids of records are gone from it, it is removed, or has the same content
+/// as the last time. Anything else that changes in it may be a total.
 fn is_drained(run: &SerialRun, name: &str) -> bool {
-    let versions = run.ledger.writes_to(name).map(|write| {
-        let fields = write.output.content.fields.iter();
-        let (paths, content): (Vec<_>, Vec<_>) = fields.partition(|field| &*field.name == "path");
-        let has_ids = content.iter().any(|field| !run.ledger.ids.find_in(field).is_empty());
-        let is_empty = content.iter().all(|field| field.value.is_empty());
-        let is_named = paths.iter().any(|path| !run.ledger.ids.find_in(path).is_empty());
-        (paths.first().map(|path| &path.value), !has_ids && (is_empty || !is_named))
-    });
-    is_opaque(run, name) && BTreeMap::from_iter(versions).into_values().all(|is_drained| is_drained)
+    let has_id = |field: &Field| !run.ledger.ids.find_in(field).is_empty();
+    let (mut files, mut idle) = (BTreeMap::new(), BTreeSet::new());
+    for write in run.ledger.writes_to(name) {
+        let field =
+            |name: &str| write.output.content.fields.iter().find(|field| *field.name == *name);
+        let (path, content) =
+            (field("path"), field(Field::VALUE).filter(|own| !own.value.is_empty()));
+        let is_idle = content.is_none_or(|content| !has_id(content) && !path.is_some_and(has_id));
+        files.insert(path.map(|path| &path.value), is_idle);
+        idle.extend(content.filter(|_| is_idle && write.during.is_some()).map(|own| &own.value));
+    }
+    is_opaque(run, name) && idle.len() <= 1 && files.into_values().all(|is_idle| is_idle)
+}
+
+/// Returns the directories of a file that a program may have for itself, the outermost first. `/tmp` and the like are shared with
+/// everything else.
+fn directories(name: &str) -> impl Iterator<Item = &str> {
+    let all = name.match_indices('/').map(|(at, _)| &name[..=at]);
+    all.skip(if name.starts_with("file /") { 2 } else { 0 })
 }
 
 /// True for a file whose content cannot be compared.

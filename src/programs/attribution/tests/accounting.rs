@@ -179,14 +179,14 @@ proptest! {
 
     #[test]
     fn an_unusual_record_excuses_only_its_own_value(
-        sink in select(&SINKS[..5]),
+        (sink, name) in (select(&SINKS[..5]), select(&["sku", "article"][..])),
         value in select(&["", "null", "lampxxxx"][..]),
         written in select(&["null", "lampxxxx", "lamp", "desk"][..]),
         text in select(&["null", "lampxxxx", "desk"][..]),
         amount in select(&["25", "25", "0", "999999"][..]),
     ) {
         let output = |sku: &str, text: &str, amount: &str, record| {
-            write(sink, &format!("id=order-# sku={sku} text=one~{text} amount={amount}"), record)
+            write(sink, &format!("id=order-# {name}={sku} text=one~{text} amount={amount}"), record)
         };
         let field = if value.is_empty() { String::new() } else { format!("value.sku={value}") };
         let steps = format!("4 unusual {field}; {}", output(written, text, amount, 4));

@@ -270,8 +270,8 @@ fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
 
 /// Repeats a run with a restart of each program soon after all its files have been written, and returns the outputs that they read.
 fn read_after_restart(first: &Trial, run: impl FnOnce(&Arc<Plan>) -> Trial) -> BTreeSet<Arc<str>> {
-    /// The time for a checkpoint to be completed, and that for a program to start, to outlast its old session of 45 seconds, and to resume.
-    const WRITES_WITHIN: Duration = Duration::from_secs(3);
+    /// The time for a checkpoint of each partition to be completed, and that for a program to start, to outlast its old session of 45 seconds, and to resume.
+    const WRITES_WITHIN: Duration = Duration::from_secs(12);
     const RESTORES_WITHIN: Duration = Duration::from_secs(75);
     let files = Recording::of(&first.history, &first.plan, |_| None).files();
     let Some(last) = files.iter().map(|(_, at)| *at).max() else { return BTreeSet::new() };

@@ -5,8 +5,19 @@ const MIN_RUN_LENGTH: usize = 4;
 
 /// Returns the bytes if they are UTF-8 text without unusual control characters.
 pub(super) fn as_text(bytes: &[u8]) -> Option<&str> {
-    let is_unusual = |byte: &u8| byte.is_ascii_control() && !b"\t\r\n\x1b".contains(byte);
-    str::from_utf8(bytes).ok().filter(|_| !bytes.iter().any(is_unusual))
+    let is_unusual = |byte: &u8| byte.is_ascii_control() && !b"\0\t\r\n\x1b".contains(byte);
+    str::from_utf8(bytes).ok().filter(|_| !bytes.iter().any(is_unusual) && !has_binary_zeros(bytes))
+}
+
+/// True unless each line is UTF-8 with at most one U+0000, after its beginning. That is in a text which a program has copied from
+/// an unusual record, whereas binary formats pad their numbers with zeros.
+pub(crate) fn has_binary_zeros(bytes: &[u8]) -> bool {
+    let is_binary = |line: &[u8]| {
+        line.starts_with(&[0])
+            || line.iter().filter(|byte| **byte == 0).count() > 1
+            || (line.contains(&0) && str::from_utf8(line).is_err())
+    };
+    bytes.contains(&0) && bytes.split(|byte| *byte == b'\n').any(is_binary)
 }
 
 /// Returns the strings of a binary value.

@@ -3,7 +3,7 @@
 //! Formats are recognised by the data itself wherever possible, so that a value has the same fields in a record, a
 //! request, a column and a file.
 
-mod binary;
+pub(crate) mod binary;
 mod compression;
 mod json;
 mod multipart;

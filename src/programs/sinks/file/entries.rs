@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use retrial_history::Change;
 use retrial_kernel::{FileWrites, Files};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{names, text};
 use crate::mirror::Mirror;
@@ -56,10 +57,13 @@ impl Changes {
         });
     }
 
-    /// `content` is that of the file. The texts near its end show whether it has the ids of records.
+    /// `content` is that of the file. The texts near its end show whether it has the ids of records, and a hash
+    /// of that end whether anything else has changed.
     pub fn push_unknown(&mut self, path: &Arc<Path>, why: &str, content: &[u8]) {
         let end = &content[content.len().saturating_sub(SEARCHED_BYTES)..];
         let texts = end.split(|byte| !byte.is_ascii_graphic()).filter(|text| text.len() > 4);
+        let hash = (!end.is_empty()).then(|| format!("(hash-{:016x})", xxh3_64(end)));
+        let texts = texts.chain(hash.as_ref().map(String::as_bytes));
         let change = Change::Unknown(why.into());
         self.list.push(EntryChange {
             path: Arc::clone(path),
@@ -214,7 +218,8 @@ impl File {
         }
         let (complete, tail) =
             rest.split_at(rest.iter().rposition(|it| *it == b'\n').map_or(0, |it| it + 1));
-        let mut texts: Vec<_> = text::lines(complete).take(MAX_ENTRIES + 1).collect();
+        let mut texts: Vec<_> =
+            text::lines(complete, self.is_damaged).take(MAX_ENTRIES + 1).collect();
         let mut done = (self.done.0 + complete.len(), self.done.1 + texts.len());
         if done.1 > MAX_ENTRIES {
             return Err("it has more than a million lines");
@@ -226,14 +231,15 @@ impl File {
         let is_whole = match content {
             [] => is_marker,
             _ if done.0 == 0 => {
-                !content.contains(&0) && (!self.has_lines || state == State::Closed)
+                !(self.is_damaged && content.contains(&0))
+                    && (!self.has_lines || state == State::Closed)
             }
             _ => self.done.0 == 0 && text::is_json(content),
         };
         if is_whole {
             (texts, done) = (vec![content.trim_ascii_end()], (0, 0));
         } else if state == State::Closed || text::is_json(tail) {
-            texts.extend(text::lines(tail));
+            texts.extend(text::lines(tail, self.is_damaged));
         }
         self.has_lines |= texts.len() + self.done.1 > 1;
         self.replace(&texts, !self.has_lines, state, changes);
@@ -252,8 +258,11 @@ impl File {
             && serde_json::from_slice::<serde::de::IgnoredAny>(content)
                 .is_err_and(|it| it.is_eof());
         let is_shorter = self.entries.len() > 1 && content.len() < self.length;
-        let is_prefix =
-            || text::lines(content).zip(&self.entries).all(|(new, old)| *new == *old.text);
+        let is_prefix = || {
+            text::lines(content, self.is_damaged)
+                .zip(&self.entries)
+                .all(|(new, old)| *new == *old.text)
+        };
         is_partial_json && (content[0] == b'{' || self.entries.len() == 1)
             || is_shorter && (!content.ends_with(b"\n") && !self.appends || is_prefix())
     }

@@ -44,7 +44,8 @@ impl Inflater {
 
 /// True if there are control characters other than those of terminals and the usual separators of fields.
 pub(super) fn is_binary(bytes: &[u8]) -> bool {
-    bytes.iter().any(|byte| matches!(byte, 0 | 2..=6 | 0x0e..=0x1a))
+    bytes.iter().any(|byte| matches!(byte, 2..=6 | 0x0e..=0x1a))
+        || crate::content::binary::has_binary_zeros(bytes)
 }
 
 /// True for exactly one JSON object or array.
@@ -53,9 +54,10 @@ pub(super) fn is_json(bytes: &[u8]) -> bool {
         && serde_json::from_slice::<IgnoredAny>(bytes).is_ok()
 }
 
-/// Returns the lines that are not blank. Zeroes are a hole that a power loss has left, which destroys the text before it.
-pub(super) fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let lines = bytes.split(|it| *it == b'\n').filter_map(|line| line.rsplit(|it| *it == 0).next());
+/// Returns the lines that are not blank. If a power loss has damaged the file, zeros are a hole, which destroys the text before it.
+pub(super) fn lines(bytes: &[u8], is_damaged: bool) -> impl Iterator<Item = &[u8]> {
+    let lines = bytes.split(|byte| *byte == b'\n');
+    let lines = lines.filter_map(move |line| line.rsplit(|byte| is_damaged && *byte == 0).next());
     lines.map(|it| it.strip_suffix(b"\r").unwrap_or(it)).filter(|it| !it.trim_ascii().is_empty())
 }
 
