@@ -179,7 +179,8 @@ proptest! {
 
     #[test]
     fn an_unusual_record_excuses_only_its_own_value(
-        (sink, name) in (select(&SINKS[..5]), select(&["sku", "article"][..])),
+        // A program with totals gets no unusual records, and the entries of a topic are compared as such.
+        (sink, name) in (select(&SINKS[..4]), select(&["sku", "article"][..])),
         value in select(&["", "null", "lampxxxx"][..]),
         written in select(&["null", "lampxxxx", "lamp", "desk"][..]),
         text in select(&["null", "lampxxxx", "desk"][..]),

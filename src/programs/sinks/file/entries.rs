@@ -1,6 +1,10 @@
 //! The entries of one file, and how a new version of it changes them.
 
-use std::{collections::BTreeSet, path::Path, sync::Arc};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    path::Path,
+    sync::Arc,
+};
 
 use retrial_history::Change;
 use retrial_kernel::{FileWrites, Files};
@@ -14,6 +18,9 @@ const MAX_ENTRIES: usize = 1_000_000;
 
 /// How much of an unreadable file is searched for texts after each change.
 const SEARCHED_BYTES: usize = 2_048;
+
+/// How many versions of unreadable files are remembered.
+const MAX_VERSIONS: usize = 64;
 
 const BINARY: &str = "it is neither text nor gzip";
 
@@ -34,6 +41,9 @@ pub(super) struct Changes {
     /// The paths that are in use as keys. A rotated file takes its key along.
     paths: BTreeSet<Arc<str>>,
     numbered: u64,
+    /// The hashes and the numbers of recent versions of unreadable files, the latest first.
+    versions: VecDeque<(u64, u64)>,
+    last_version: u64,
 }
 
 impl Changes {
@@ -47,6 +57,18 @@ impl Changes {
         format!("{}/", self.numbered).into()
     }
 
+    fn version(&mut self, hash: u64) -> u64 {
+        let known = self.versions.iter().position(|(own, _)| *own == hash);
+        let (_, number) =
+            known.and_then(|index| self.versions.remove(index)).unwrap_or_else(|| {
+                self.last_version += 1;
+                (hash, self.last_version)
+            });
+        self.versions.push_front((hash, number));
+        self.versions.truncate(MAX_VERSIONS);
+        number
+    }
+
     fn push(&mut self, path: &Arc<Path>, change: fn(Arc<str>) -> Change, entry: &Entry) {
         let Entry { key, text, is_document } = entry.clone();
         self.list.push(EntryChange {
@@ -57,13 +79,13 @@ impl Changes {
         });
     }
 
-    /// `content` is that of the file. The texts near its end show whether it has the ids of records, and a hash
-    /// of that end whether anything else has changed.
+    /// `content` is that of the file. The texts near its end show whether it has the ids of records, and the number
+    /// of its version, such as `(v3)`, whether that end has occurred recently. A hash would put each random byte into the digest.
     pub fn push_unknown(&mut self, path: &Arc<Path>, why: &str, content: &[u8]) {
         let end = &content[content.len().saturating_sub(SEARCHED_BYTES)..];
         let texts = end.split(|byte| !byte.is_ascii_graphic()).filter(|text| text.len() > 4);
-        let hash = (!end.is_empty()).then(|| format!("(hash-{:016x})", xxh3_64(end)));
-        let texts = texts.chain(hash.as_ref().map(String::as_bytes));
+        let version = (!end.is_empty()).then(|| format!("(v{})", self.version(xxh3_64(end))));
+        let texts = texts.chain(version.as_ref().map(String::as_bytes));
         let change = Change::Unknown(why.into());
         self.list.push(EntryChange {
             path: Arc::clone(path),

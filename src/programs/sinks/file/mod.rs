@@ -108,19 +108,22 @@ impl OfMachine {
             let general = generalise(&anonymous);
             // Which file a line is in depends on rotation and batching, which differ between trials.
             let is_named = is_document && general != anonymous;
+            let is_cache =
+                self.changelogs.lock().iter().any(|topic| names::is_cache_of(&path, topic));
             let mut decoder = outbox.context.decoder();
             decoder.incidental(!is_named).scalar("path", &anonymous).incidental(false);
             if let Change::Unknown(why) = &mut change {
                 *why = format!("{why}. {REMEDY}").into();
-                decoder.scalar(Field::VALUE, &String::from_utf8_lossy(&text));
+                // A changelog stands for a store's files. RocksDB puts an id in them that differs between runs of one seed.
+                if !is_cache {
+                    decoder.scalar(Field::VALUE, &String::from_utf8_lossy(&text));
+                }
             } else if !text.is_empty() {
                 decoder.bytes(Field::VALUE, &text);
             } else if !is_named {
                 continue;
             }
             let medium = if self.leftovers.contains(&path) { Medium::Draft } else { Medium::File };
-            let is_cache =
-                self.changelogs.lock().iter().any(|topic| names::is_cache_of(&path, topic));
             let destination =
                 if is_cache { STATE_FILES.to_owned() } else { format!("file {general}") };
             outbox.push(&destination, medium, change, decoder.finish());

@@ -137,8 +137,11 @@ fn gzip_is_read_as_it_grows_and_other_binary_data_is_unknown() {
         let flushed = std::mem::take(encoder.get_mut());
         program.append("out.gz", flushed).gives(&[&format!("out.gz Set({number}/) a")]);
         program.append("out.gz", encoder.finish().unwrap()).gives(&[]);
-        program.append("data", [0, 7]).gives(&["data Unknown(it is neither text nor gzip) "]);
+        let unknown = format!("data Unknown(it is neither text nor gzip) (v{number})");
+        program.append("data", [0, 7]).gives(&[&unknown]);
     }
+    program.remove("data").gives(&["data Unknown(it is neither text nor gzip) "]);
+    program.append("text", "a\0b\n").gives(&["text Set(3/) a\0b"]);
 }
 
 #[test]

@@ -347,6 +347,7 @@ const CASES: &str = "
     = lost-between-hops customer effect-at-least-once
     ! accepted request 0 reached the topic, but never reached the invoices
     * customer reaches 0 2 billing/1 => customer requests 1; customer gets-status 1 202; customer reaches 1 1 shop shop#0
+    = lost-between-hops customer effect-at-least-once
     ! accepted requests 0..1 reached the topic, but never reached the invoices. No later one did, so they may be waiting for a program that has stopped
     * customer reaches 0 2 billing/1 => billing/1 is-cut-off it sleeps
     = unknown customer effect-at-least-once
