@@ -87,6 +87,8 @@ fn an_accepted_request_is_owed() {
     let mut replay = Command::new(env!("CARGO_BIN_EXE_retrial"));
     environment::run(replay.arg("replay").arg(trace).env("PATH", with_python())).unwrap();
     let sleeps = ["--variant", "base", "--set", "servers.shop.env.DELAY='600'"];
+    assert_ends(0, "expectations met", run("requests", &sleeps, &with_python()));
+    let sleeps = ["--variant", "base", "--set", "servers.shop.env.DELAY='7000'"];
     assert_ends(
         1,
         "unknown: the trial stopped waiting for shop",
