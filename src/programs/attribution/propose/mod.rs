@@ -145,11 +145,7 @@ fn propose_split(
 ) -> Proposal {
     let given = plan.contract.get(name).cloned().unwrap_or_default();
     let mut contract = ContractPlan { split, ..given.without_proposal() };
-    runs.iter_mut().for_each(|run| run.identify(plan, &contract));
-    planted.add_to(&mut contract, runs, &Declared::all(plan, name));
-    runs.iter_mut().for_each(|run| run.identify(plan, &contract));
-    mirrors::add(&mut contract, runs);
-    runs.iter_mut().for_each(|run| run.identify(plan, &contract));
+    add_ids(&mut contract, plan, name, planted, runs);
     let identified = contract.clone();
     let backlog = std::cell::LazyCell::new(move || {
         let mut run = backlog();
@@ -225,15 +221,15 @@ fn propose_split(
         let own = Inconclusive { output: output.to_string(), is_disagreement };
         let is_final = matches!(obstacle, Obstacle::NotGenerated);
         inconclusive.extend((hint.is_none() && !is_final).then_some(own));
-        match obstacle {
-            Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
-            Obstacle::NotGenerated => {
-                _ = contract.untested.insert(output.to_string(), IS_NOT_GENERATED.into())
+        let why = match obstacle {
+            Obstacle::Disagreement(line) if hint.is_none() => {
+                disagreements.push(line);
+                continue;
             }
-            Obstacle::Disagreement(why) | Obstacle::Other(why) => {
-                _ = contract.untested.insert(output.to_string(), why)
-            }
-        }
+            Obstacle::NotGenerated => IS_NOT_GENERATED.into(),
+            Obstacle::Disagreement(why) | Obstacle::Other(why) => why,
+        };
+        contract.untested.insert(output.to_string(), why);
     }
     state.widen(&mut contract);
     matches.retain(|cause, _| !contract.by_final_value.contains(&contract.causes[*cause].output));
@@ -247,6 +243,21 @@ fn propose_split(
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
+}
+
+/// Adds the ids and the mirrors, by which the runs then attribute their outputs.
+fn add_ids(
+    contract: &mut ContractPlan,
+    plan: &Plan,
+    name: &str,
+    planted: &PlantedIds,
+    runs: &mut [SerialRun; 2],
+) {
+    runs.iter_mut().for_each(|run| run.identify(plan, contract));
+    planted.add_to(contract, runs, &Declared::all(plan, name));
+    runs.iter_mut().for_each(|run| run.identify(plan, contract));
+    mirrors::add(contract, runs);
+    runs.iter_mut().for_each(|run| run.identify(plan, contract));
 }
 
 /// Removes an outdated contract's entries for outputs that are gone, and gives the first contract of a group its default.
