@@ -95,17 +95,7 @@ fn history(plan: &Plan, steps: &str) -> History {
                 offset: Offset(number as i64),
                 record,
             });
-            let content = match rest {
-                "malformed" => content(&format!("key=key-{number}9999 value.id=malformed")),
-                "tombstone" => content(&format!("key=key-{number}9999")),
-                "unusual" => content(&format!(
-                    "key=key-{number}9999 value.id=order-{number} value.n={number} {fields}"
-                )),
-                "keyless" => {
-                    content(&format!("value.id=order-{number} value.n={number} value.sku=lamp"))
-                }
-                _ => order(number),
-            };
+            let content = record_content(number, rest, fields);
             history.append(
                 by.clone(),
                 None,
@@ -158,6 +148,19 @@ fn history(plan: &Plan, steps: &str) -> History {
         }
     }
     history
+}
+
+/// Returns a record of this kind. An unusual one has these fields in place of its `sku`.
+fn record_content(number: u64, kind: &str, fields: &str) -> Content {
+    let (key, ids) =
+        (format!("key=key-{number}9999"), format!("value.id=order-{number} value.n={number}"));
+    match kind {
+        "malformed" => content(&format!("{key} value.id=malformed")),
+        "tombstone" => content(&key),
+        "unusual" => content(&format!("{key} {ids} {fields}")),
+        "keyless" => content(&format!("{ids} value.sku=lamp")),
+        _ => order(number),
+    }
 }
 
 fn send_ended(record: RecordId, partition: &str) -> ProgramEvent {
