@@ -10,7 +10,6 @@ use indexmap::IndexMap;
 use retrial_history::{Field, Medium, Output};
 use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
 
-use super::state::is_opaque;
 use crate::judge::{
     ids::{self, has_digit, is_time, lower_words},
     items::payload,
@@ -187,6 +186,15 @@ pub(super) fn only_output(run: &SerialRun) -> Option<&Arc<str>> {
         _ => files,
     };
     candidates.pop_first().filter(|_| candidates.is_empty())
+}
+
+pub(super) fn is_file(run: &SerialRun, name: &str) -> bool {
+    run.ledger.writes_to(name).any(|write| write.output.medium == Medium::File)
+}
+
+/// True for a file whose content cannot be compared.
+pub(super) fn is_opaque(run: &SerialRun, name: &str) -> bool {
+    is_file(run, name) && run.unreadable(name).is_some()
 }
 
 pub(super) fn has_ids(run: &SerialRun, name: &str) -> bool {

@@ -45,7 +45,7 @@ use retrial_plan::{
 };
 
 use self::outputs::{IS_NOT_GENERATED, Obstacle, Proposed, Runs};
-use self::state::{AfterRestart, State, is_opaque};
+use self::state::{AfterRestart, State};
 pub(crate) use self::{
     hints::{FAILURES, is_failure},
     ids::ids_line,
@@ -176,7 +176,8 @@ fn propose_split(
             continue;
         } else if runs[0].unreadable(output).is_some() {
             obstacles.extend(
-                (may_be_state && is_opaque(&runs[0], output)).then_some((output, None, hint, true)),
+                (may_be_state && hints::is_opaque(&runs[0], output))
+                    .then_some((output, None, hint, true)),
             );
             continue;
         }

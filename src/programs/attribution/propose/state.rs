@@ -12,10 +12,10 @@ use std::{
 };
 
 use indexmap::IndexMap;
-use retrial_history::{Field, Medium, ProgramEvent};
+use retrial_history::{Field, ProgramEvent};
 use retrial_plan::{ContractPlan, Plan, matches_pattern};
 
-use super::hints::{has_ids, has_only_offsets, is_changelog, of_destination};
+use super::hints::{has_ids, has_only_offsets, is_changelog, is_file, is_opaque, of_destination};
 use crate::judge::{ledger::Write, serial::SerialRun, template::SERIAL};
 
 /// The outputs that a program reads after a restart. They cost a further run, so they are asked for only if they matter.
@@ -136,10 +136,6 @@ impl<'r> State<'r> {
     }
 }
 
-fn is_file(run: &SerialRun, name: &str) -> bool {
-    run.ledger.writes_to(name).any(|write| write.output.medium == Medium::File)
-}
-
 /// True if each file of an output is like a queue: once the ids of records are gone from it, it is removed, or has the same content
 /// as the last time. Anything else that changes in it may be a total.
 fn is_drained(run: &SerialRun, name: &str) -> bool {
@@ -162,11 +158,6 @@ fn is_drained(run: &SerialRun, name: &str) -> bool {
 fn directories(name: &str) -> impl Iterator<Item = &str> {
     let all = name.match_indices('/').map(|(at, _)| &name[..=at]);
     all.skip(if name.starts_with("file /") { 2 } else { 0 })
-}
-
-/// True for a file whose content cannot be compared.
-pub(super) fn is_opaque(run: &SerialRun, name: &str) -> bool {
-    is_file(run, name) && run.unreadable(name).is_some()
 }
 
 /// True if an output has no id of a record, and the second half of the input leaves it as it is.
