@@ -326,7 +326,7 @@ pub(super) fn rejection(
     let outputs = BTreeSet::from_iter(required.iter().map(|cause| &*cause.output));
     if is_made_up && !outputs.iter().any(|name| is_own(name)) && puts_aside(run, &outputs) {
         let why = "it only passes on each made-up record with an error or further fields, so it may have rejected them all. \
-                   Pass records that it accepts with --records";
+                   Give it records that it accepts (`retrial check --records`)";
         rejected.push((Untested::Sample("that succeeds").to_string(), why.into()));
     }
     if !contract.merged.is_empty()
