@@ -303,7 +303,8 @@ fn overtaking(model: &Model<'_>, group: &str, record: &StoredRecord<'_>) -> Opti
 }
 
 /// Returns a record that compaction seems to excuse, although its member had gone on to a later one. The member may have skipped
-/// it, or may still have had it in a worker or a buffer. Only a second delivery would have shown which.
+/// it, or may still have had it in a worker or a buffer. Only a second delivery would have shown which. There is no such doubt
+/// if a simulated application has finished the record: its effects are then in a transaction that was not committed.
 pub(crate) fn overtaken<'a>(
     model: &'a Model<'a>,
     group: &str,
@@ -313,9 +314,17 @@ pub(crate) fn overtaken<'a>(
     let cleaned = excluded.iter().filter(|exclusion| {
         matches!(exclusion.exemption, SupersededByCompaction | TombstoneExpired)
     });
-    let mut records =
-        cleaned.flat_map(|exclusion| &exclusion.record).flat_map(|id| model.stored.copies(id));
-    records.find(|record| overtaking(model, group, record).is_some()).map(StoredRecord::place)
+    let is_finished = |record: &StoredRecord<'_>| {
+        let entry =
+            model.consumption.entry(group, record.partition, record.offset, Some(record.id));
+        !model.history.setup.groups[group].has_user_code
+            && entry.is_some_and(|entry| entry.processed.last() > entry.delivered.last())
+    };
+    cleaned
+        .flat_map(|exclusion| &exclusion.record)
+        .flat_map(|id| model.stored.copies(id))
+        .find(|record| overtaking(model, group, record).is_some() && !is_finished(record))
+        .map(StoredRecord::place)
 }
 
 /// True if the group has processed an earlier record with the same key, whose value it must now delete.

@@ -70,6 +70,26 @@ const CASES: &str = "
     * billing/1 fails-on 0; billing/1 processes 1 => billing/1 fails-on 0
     = holds billing processed-at-least-once
 
+    # a record that a member has finished without a lasting effect is ahead of a successor that starts before it
+    compacts-orders
+    c makes b1
+    shop acks 0..1
+    billing/1 starts 0 reset-to-earliest
+    billing/1 polls 0..1
+    billing/1 finishes 0..1
+    billing/1 ends
+    eraser acks 2=eraser#0
+    b1 compacts 3 without 0
+    billing/1 starts 0 reset-to-earliest
+    billing/1 polls 1..2
+    billing/1 processes 1..2
+    log 1 2=eraser#0
+    = holds billing effect-at-least-once
+    * billing/1 finishes 0..1 => billing/1 finishes 1
+    = unknown billing effect-at-least-once
+    * compacts-orders => compacts-orders; has-user-code
+    = unknown billing effect-at-least-once
+
     # compaction removes replaced and aborted records of transactions, and an aborted one replaces none
     compacts-orders
     c makes b1
