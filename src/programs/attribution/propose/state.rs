@@ -4,6 +4,8 @@
 //! So an output is never state if the id of a record stays in it, or if it is the program's only one. It is state if it can have
 //! no work: it has only offsets, or hardly any record changes it. Any other output is compared. If that is not possible, it is
 //! state only if there is a way in which the other outputs depend on it. Otherwise nothing would judge it, which is a question.
+//!
+//! A checkpoint may also be an embedded database. That is state as a whole, or else each of its tables is an output like any other.
 
 use std::{
     cell::LazyCell,
@@ -15,8 +17,12 @@ use indexmap::IndexMap;
 use retrial_history::{Field, ProgramEvent};
 use retrial_plan::{ContractPlan, Plan, matches_pattern};
 
-use super::hints::{has_ids, has_only_offsets, is_changelog, is_file, is_opaque, of_destination};
+use super::{
+    hints::{has_ids, has_only_offsets, is_changelog, is_file, is_opaque, of_destination},
+    outputs::ticks,
+};
 use crate::judge::{ledger::Write, serial::SerialRun, template::SERIAL};
+use crate::recording::embedded_database;
 
 /// The outputs that a program reads after a restart. They cost a further run, so they are asked for only if they matter.
 pub(super) type AfterRestart<'r> = &'r dyn Fn() -> BTreeSet<Arc<str>>;
@@ -25,7 +31,9 @@ pub(super) type AfterRestart<'r> = &'r dyn Fn() -> BTreeSet<Arc<str>>;
 pub(super) struct State<'r> {
     runs: &'r [SerialRun; 2],
     after_restart: LazyCell<BTreeSet<Arc<str>>, AfterRestart<'r>>,
-    has_work: bool,
+    /// The outputs that look like work, and whether there is any beside them.
+    work: Vec<&'r Arc<str>>,
+    has_effects: bool,
 }
 
 impl<'r> State<'r> {
@@ -43,16 +51,46 @@ impl<'r> State<'r> {
                 && run.ledger.writes_to(name).any(|write| write.during.is_some())
                 && (!may_be_state || has_ids(run, name))
         };
-        let has_work = has_effects || run.destinations().into_iter().any(is_work);
-        State { runs, after_restart: LazyCell::new(after_restart), has_work }
+        let work = run.destinations().into_iter().filter(|name| is_work(name)).collect();
+        State { runs, after_restart: LazyCell::new(after_restart), work, has_effects }
+    }
+
+    /// True for a table of an embedded database that is a checkpoint: the program resumes without committed
+    /// offsets, the database names its input topics, and a timer keeps changing each table that changes at all. A table that
+    /// records change, such as a total beside its offsets, makes it work. So does an id, unless the records come in stories, whose
+    /// other outputs depend on what is kept under their keys.
+    fn is_in_checkpoint_database(&self, name: &str, plan: &Plan) -> bool {
+        let run = &self.runs[0];
+        let Some(path) = embedded_database(name) else { return false };
+        let is_inside = |name: &&Arc<str>| embedded_database(name) == Some(path);
+        let tables = Vec::from_iter(run.destinations().into_iter().filter(is_inside));
+        let is_snapshot = |table: &&Arc<str>| {
+            self.runs.iter().all(|run| !ticks(run, run.ledger.writes_to(table)).is_empty())
+                && (plan.has_followers() || !has_ids(run, table))
+        };
+        let (snapshots, others): (Vec<_>, Vec<_>) = tables.into_iter().partition(is_snapshot);
+        let is_named = |topic: &str| {
+            let writes = snapshots.iter().flat_map(|table| run.ledger.writes_to(table));
+            let mut fields = writes.flat_map(|write| &write.output.content.fields);
+            fields.any(|field| field.value.contains(topic))
+        };
+        let receipts = run.ledger.inputs.iter().flat_map(|input| &input.receipts);
+        let topics =
+            BTreeSet::from_iter(receipts.map(|receipt| receipt.delivery.partition.topic.as_str()));
+        !topics.is_empty()
+            && topics.into_iter().all(is_named)
+            && others.iter().all(|table| self.is_quiet(table))
+            && (self.has_effects || !self.work.iter().all(is_inside))
+            && self.has_position(name, plan)
     }
 
     /// True if an output is state, whether or not it could be compared.
-    pub fn is_evident(&self, name: &Arc<str>) -> bool {
+    pub fn is_evident(&self, name: &Arc<str>, plan: &Plan) -> bool {
         let run = &self.runs[0];
         // Without a restart, so that a file which only marks a start costs no run.
         let is_quiet = || self.is_quiet(name) && run.read_back.contains(name);
-        (has_only_offsets(run, name) || is_quiet()) && self.is_read_back(name)
+        ((has_only_offsets(run, name) || is_quiet()) && self.is_read_back(name))
+            || self.is_in_checkpoint_database(name, plan)
     }
 
     /// True if an output that cannot be compared is state. `contract` has the causes of those that can.
@@ -105,7 +143,7 @@ impl<'r> State<'r> {
     /// True if the program reads an output back, and has other work that can show whether it does so correctly.
     fn is_read_back(&self, name: &Arc<str>) -> bool {
         let run = &self.runs[0];
-        self.has_work
+        (self.has_effects || !self.work.is_empty())
             && !is_changelog(name)
             && (run.read_back.contains(name)
                 || (is_file(run, name) && self.after_restart.contains(name)))
@@ -157,7 +195,7 @@ fn is_drained(run: &SerialRun, name: &str) -> bool {
 /// everything else.
 fn directories(name: &str) -> impl Iterator<Item = &str> {
     let all = name.match_indices('/').map(|(at, _)| &name[..=at]);
-    all.skip(if name.starts_with("file /") { 2 } else { 0 })
+    all.filter(|_| name.starts_with("file ")).skip(if name.starts_with("file /") { 2 } else { 0 })
 }
 
 /// True if an output has no id of a record, and the second half of the input leaves it as it is.
