@@ -70,7 +70,9 @@ fn a_database_is_state_only_if_it_has_nothing_but_snapshots() {
         &["table snapshots in recovery.db: state"],
     );
     // Nothing shows that the program has finished the record of a wrong row, because it never commits and keeps writing that row.
-    for (books, finding) in [("total", "✗ billing"), ("ledger", "amount=0")] {
+    for (books, finding) in
+        [("total", "✗ billing"), ("counters", "✗ billing"), ("ledger", "amount=0")]
+    {
         let report =
             check("snapshots", 1, &format!("--only=error --fail-fast --env=BOOKS={books}"));
         assert_has(&report, &[finding, "table books in recovery.db"]);

@@ -305,7 +305,10 @@ impl Runs<'_> {
                     .collect();
                 let exists = |version: &&Observed<'_>| !version.item.fields.contains_key(DELETED);
                 let last = versions.iter().rfind(exists).unwrap_or(&versions[0]);
-                (versions, versions.last().filter(exists).is_some(), writers, last)
+                let run = &self.runs[index];
+                let named = run.ledger.named_in(&last.write.output.content);
+                let named = BTreeSet::from_iter(named.iter().map(|work| &run.classes[*work]));
+                (versions, versions.last().filter(exists).is_some(), writers, last, named)
             });
             described.collect::<Vec<_>>()
         };
@@ -316,11 +319,14 @@ impl Runs<'_> {
             return Err("two serial runs left a different number of entries".into());
         }
         let mut pairs = Pairs::new();
-        for (versions, exists, writers, last) in one {
-            // Keys may be generated, so entries are paired by the records that wrote them, and by their values.
+        for (versions, exists, writers, last, named) in one {
+            // Keys may be generated, so entries are paired by the records that they name or that wrote them, and by their values.
+            // Ids come first, because a delayed write happens while any record is in hand.
             let alike = (0..others.len()).filter(|at| others[*at].1 == exists);
-            let best =
-                alike.max_by_key(|at| (others[*at].2 == writers, similarity(last, others[*at].3)));
+            let best = alike.max_by_key(|at| {
+                let (_, _, their_writers, theirs, their_named) = &others[*at];
+                (*their_named == named, *their_writers == writers, similarity(last, theirs))
+            });
             let other = best.map(|at| others.swap_remove(at));
             let counterpart = other.as_ref().map(|other| other.3);
             let stable = masked(&last.item.fields, counterpart.map(|other| &other.item.fields))

@@ -14,14 +14,19 @@ use std::{
 };
 
 use indexmap::IndexMap;
-use retrial_history::{Field, ProgramEvent};
+use retrial_history::{Change, Field, ProgramEvent};
 use retrial_plan::{ContractPlan, Plan, matches_pattern};
 
 use super::{
     hints::{has_ids, has_only_offsets, is_changelog, is_file, is_opaque, of_destination},
     outputs::ticks,
 };
-use crate::judge::{ledger::Write, serial::SerialRun, template::SERIAL};
+use crate::judge::{
+    ids::{is_time, words},
+    ledger::Write,
+    serial::SerialRun,
+    template::SERIAL,
+};
 use crate::recording::embedded_database;
 
 /// The outputs that a program reads after a restart. They cost a further run, so they are asked for only if they matter.
@@ -55,19 +60,16 @@ impl<'r> State<'r> {
         State { runs, after_restart: LazyCell::new(after_restart), work, has_effects }
     }
 
-    /// True for a table of an embedded database that is a checkpoint: the program resumes without committed
-    /// offsets, the database names its input topics, and a timer keeps changing each table that changes at all. A table that
-    /// records change, such as a total beside its offsets, makes it work. So does an id, unless the records come in stories, whose
-    /// other outputs depend on what is kept under their keys.
+    /// True for a table of an embedded database that is a checkpoint: the program resumes without committed offsets, the database
+    /// names its input topics, and each table that changes at all has only snapshots. One table that could be compared, such as a
+    /// total beside the offsets, makes all of them ordinary outputs.
     fn is_in_checkpoint_database(&self, name: &str, plan: &Plan) -> bool {
         let run = &self.runs[0];
         let Some(path) = embedded_database(name) else { return false };
         let is_inside = |name: &&Arc<str>| embedded_database(name) == Some(path);
         let tables = Vec::from_iter(run.destinations().into_iter().filter(is_inside));
-        let is_snapshot = |table: &&Arc<str>| {
-            self.runs.iter().all(|run| !ticks(run, run.ledger.writes_to(table)).is_empty())
-                && (plan.has_followers() || !has_ids(run, table))
-        };
+        let is_snapshot =
+            |table: &&Arc<str>| self.runs.iter().all(|run| has_only_snapshots(run, table));
         let (snapshots, others): (Vec<_>, Vec<_>) = tables.into_iter().partition(is_snapshot);
         let is_named = |topic: &str| {
             let writes = snapshots.iter().flat_map(|table| run.ledger.writes_to(table));
@@ -172,6 +174,37 @@ impl<'r> State<'r> {
         keep_work(&mut contract.at_start);
         contract.untested.retain(|name, _| is_work(name));
     }
+}
+
+/// True if a timer writes a table, which has no id of a record, and records change nothing in it that could be compared. So each
+/// column is binary, constant, a time, a part of the primary key, or an epoch. An epoch never decreases, which tells it from a
+/// column that has an epoch in one row and a total in another.
+fn has_only_snapshots(run: &SerialRun, table: &str) -> bool {
+    let epochs = ticks(run, run.ledger.writes_to(table));
+    let mut columns: BTreeMap<&str, (Vec<&str>, bool)> = BTreeMap::new();
+    for write in run.ledger.writes_to(table) {
+        let Change::Set(key) = &write.output.change else { continue };
+        for Field { name, value, .. } in &write.output.content.fields {
+            let member = name.split_once('.').map(|(_, member)| member);
+            let is_binary = member.is_some_and(|member| Field::BINARY.contains(&member));
+            let is_timestamp = words(value).next().is_some_and(is_time)
+                && !value.contains(|letter: char| letter.is_alphabetic() && !"TZ".contains(letter));
+            if !is_binary && !is_timestamp {
+                let (values, is_in_key) = columns.entry(name).or_insert((Vec::new(), true));
+                values.push(value);
+                *is_in_key &= key.contains(&**value);
+            }
+        }
+    }
+    let is_epoch = |name: &str, values: &[&str]| {
+        let numbers: Option<Vec<f64>> = values.iter().map(|value| value.parse().ok()).collect();
+        epochs.contains(&(name, 0)) && numbers.is_some_and(|numbers| numbers.is_sorted())
+    };
+    !epochs.is_empty()
+        && !has_ids(run, table)
+        && columns.iter().all(|(name, (values, is_in_key))| {
+            *is_in_key || values.iter().all(|value| *value == values[0]) || is_epoch(name, values)
+        })
 }
 
 /// True if each file of an output is like a queue: once the ids of records are gone from it, it is removed, or has the same content

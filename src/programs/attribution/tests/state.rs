@@ -47,6 +47,24 @@ fn merged_updates_are_judged_by_the_last_of_each_key_and_window() {
 }
 
 #[test]
+fn a_delayed_row_is_paired_by_its_id_and_not_by_the_record_in_hand() {
+    // The row that all records write makes the table one that is compared by its final values.
+    let delayed: Program = |number, now| {
+        let written = match (now / 100, number) {
+            (1, 0) => vec![],
+            (1, 3) => vec![2, 3],
+            (1, _) => vec![number - 1],
+            _ => vec![number],
+        };
+        let row = |own| format!("table/{own} id=order-{own} amount={};", 10 + own);
+        format!("{}table/mark id=mark at={now}", String::from_iter(written.into_iter().map(row)))
+    };
+    let causes = proposal(&plan(""), delayed).contract.causes;
+    let amounts = Vec::from_iter(causes.iter().filter_map(|cause| cause.content.get("amount")));
+    assert!(!amounts.is_empty() && amounts.iter().all(|amount| *amount != "{*}"), "{causes:?}");
+}
+
+#[test]
 fn a_topic_is_no_state_store_by_its_name() {
     let audit: Program =
         |number, _| format!("topic~audit-changelog key=key-{} value=order-{number}", number % 2);
