@@ -64,32 +64,6 @@ fn a_binary_file_is_state_only_if_the_program_reads_it_back() {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_database_is_state_only_if_it_has_nothing_but_snapshots() {
-    assert_has(
-        &check("snapshots", 0, "--only=terminate"),
-        &["table snapshots in recovery.db: state"],
-    );
-    // Nothing shows that the program has finished the record of a wrong row, because it never commits and keeps writing that row.
-    for (books, finding) in
-        [("total", "✗ billing"), ("counters", "✗ billing"), ("ledger", "amount=0")]
-    {
-        let report =
-            check("snapshots", 1, &format!("--only=error --fail-fast --env=BOOKS={books}"));
-        assert_has(&report, &[finding, "table books in recovery.db"]);
-        assert!(!report.contains("recovery.db: state"), "{report}");
-    }
-}
-
-#[test]
-#[ignore = "needs Python"]
-fn what_a_timer_counts_is_no_total() {
-    assert_has(&check("renews_lease", 0, "--only=error"), &["✓ billing loses nothing"]);
-    let report = check("renews_lease", 1, "--only=error --fail-fast --env=BUG=yes");
-    assert_has(&report, &["table counters in counters.db: lost"]);
-}
-
-#[test]
-#[ignore = "needs Python"]
 fn a_ledger_is_work_although_the_program_reads_it_back() {
     let report = check("keeps_ledger", 1, "--only=error --fail-fast --env=BUG=yes");
     assert_has(&report, &["✗ billing loses work", "file ledger.jsonl: lost"]);

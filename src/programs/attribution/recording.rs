@@ -130,14 +130,12 @@ impl Recording {
         }
     }
 
-    /// Returns the machine and the virtual time of the first write to each file, and to each table in one.
+    /// Returns the machine and the virtual time of the first write to each file.
     pub fn files(&self) -> Vec<(String, Duration)> {
         let mut names = BTreeSet::new();
         let firsts = self.observations.iter().filter_map(|observation| match &observation.fact {
             Fact::Output(output)
-                if (output.medium == Medium::File
-                    || embedded_database(&output.destination).is_some())
-                    && names.insert(&output.destination) =>
+                if output.medium == Medium::File && names.insert(&output.destination) =>
             {
                 Some((output.by.to_string(), Duration::from_nanos(observation.at)))
             }
@@ -162,11 +160,6 @@ impl Recording {
         read.extend(idle.into_iter().map(|member| ProgramEvent::offsets_of(member)));
         read
     }
-}
-
-/// Returns the path of the file that has this table, if it is one of an embedded database.
-pub(crate) fn embedded_database(destination: &str) -> Option<&str> {
-    Some(destination.strip_prefix("table ")?.split_once(" in ")?.1)
 }
 
 /// Returns the records that real programs have sent.

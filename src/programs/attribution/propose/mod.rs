@@ -171,7 +171,7 @@ fn propose_split(
         let may_be_state = !is_required && hint.is_none();
         if contract.waiver(output).is_some() || (is_printed && !is_required) {
             continue;
-        } else if may_be_state && state.is_evident(output, plan) {
+        } else if may_be_state && state.is_evident(output) {
             contract.state.push(output.to_string());
             continue;
         } else if runs[0].unreadable(output).is_some() {

@@ -360,18 +360,6 @@ impl Runs<'_> {
         let own =
             output.entry.as_ref().and_then(|_| all[0].iter().rfind(is_last)).unwrap_or(output);
         let mut marks = masked(&own.item.fields, other.map(|other| &other.item.fields));
-        // The runs may be equally long, and then agree on how often a timer has fired.
-        let run = &self.runs[0];
-        let writes = std::iter::successors(own.entry.as_ref().map(|_| own.write), |write| {
-            Some(&run.ledger.writes[write.previous?])
-        });
-        for (name, position) in ticks(run, Vec::from_iter(writes).into_iter().rev()) {
-            if let Some(value) = marks.get_mut(name) {
-                *value = map_words(value, |at, word| {
-                    if at == position { MASKED } else { word }.to_owned()
-                });
-            }
-        }
         if let Some(other) = other {
             let (ours, theirs) = (&own.item, &other.item);
             let is_unstable =
@@ -647,38 +635,6 @@ fn is_repeated_by_timer(run: &SerialRun, name: &str) -> bool {
                 && writes[0].at < last
                 && writes[writes.len() - 1].at > last + (end - last) / 3
         })
-}
-
-/// Returns the field and the position of each word to which a timer keeps giving new values, as to an epoch or the version of a
-/// lease. It gets at least two after the last input, and the run ends before the next is overdue. Late work comes to an end, and
-/// a periodic flush of it has only one new value. Times are left out, because a flush may refresh them beside any work.
-pub(super) fn ticks<'r>(
-    run: &SerialRun,
-    writes: impl Iterator<Item = &'r Write>,
-) -> Vec<(&'r str, usize)> {
-    let [_, last_input, end] = run.times;
-    let (mut seen, mut changes) = (BTreeSet::new(), BTreeMap::<_, BTreeSet<u64>>::new());
-    for write in writes {
-        for field in &write.output.content.fields {
-            let own = words(&field.value);
-            if field.is_incidental || own.iter().any(|word| is_time(word)) {
-                continue;
-            }
-            for (position, word) in own.into_iter().enumerate() {
-                if seen.insert((&*field.name, position, word)) && write.at > last_input {
-                    changes.entry((&*field.name, position)).or_default().insert(write.at);
-                }
-            }
-        }
-    }
-    changes.retain(|_, times| {
-        let mut latest = times.iter().rev();
-        latest.next().zip(latest.next()).is_some_and(|(last, before)| {
-            let period = last - before;
-            end.saturating_sub(*last) <= period + period / 2
-        })
-    });
-    changes.into_keys().collect()
 }
 
 /// True if a timer causes the writes without an id, and no record: they go on without input, at about the same rate, and what

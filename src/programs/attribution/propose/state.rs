@@ -4,8 +4,6 @@
 //! So an output is never state if the id of a record stays in it, or if it is the program's only one. It is state if it can have
 //! no work: it has only offsets, or hardly any record changes it. Any other output is compared. If that is not possible, it is
 //! state only if there is a way in which the other outputs depend on it. Otherwise nothing would judge it, which is a question.
-//!
-//! A checkpoint may also be an embedded database. That is state as a whole, or else each of its tables is an output like any other.
 
 use std::{
     cell::LazyCell,
@@ -14,20 +12,11 @@ use std::{
 };
 
 use indexmap::IndexMap;
-use retrial_history::{Change, Field, ProgramEvent};
+use retrial_history::{Field, ProgramEvent};
 use retrial_plan::{ContractPlan, Plan, matches_pattern};
 
-use super::{
-    hints::{has_ids, has_only_offsets, is_changelog, is_file, is_opaque, of_destination},
-    outputs::ticks,
-};
-use crate::judge::{
-    ids::{is_time, words},
-    ledger::Write,
-    serial::SerialRun,
-    template::SERIAL,
-};
-use crate::recording::embedded_database;
+use super::hints::{has_ids, has_only_offsets, is_changelog, is_file, is_opaque, of_destination};
+use crate::judge::{ledger::Write, serial::SerialRun, template::SERIAL};
 
 /// The outputs that a program reads after a restart. They cost a further run, so they are asked for only if they matter.
 pub(super) type AfterRestart<'r> = &'r dyn Fn() -> BTreeSet<Arc<str>>;
@@ -36,9 +25,7 @@ pub(super) type AfterRestart<'r> = &'r dyn Fn() -> BTreeSet<Arc<str>>;
 pub(super) struct State<'r> {
     runs: &'r [SerialRun; 2],
     after_restart: LazyCell<BTreeSet<Arc<str>>, AfterRestart<'r>>,
-    /// The outputs that look like work, and whether there is any beside them.
-    work: Vec<&'r Arc<str>>,
-    has_effects: bool,
+    has_work: bool,
 }
 
 impl<'r> State<'r> {
@@ -56,43 +43,16 @@ impl<'r> State<'r> {
                 && run.ledger.writes_to(name).any(|write| write.during.is_some())
                 && (!may_be_state || has_ids(run, name))
         };
-        let work = run.destinations().into_iter().filter(|name| is_work(name)).collect();
-        State { runs, after_restart: LazyCell::new(after_restart), work, has_effects }
-    }
-
-    /// True for a table of an embedded database that is a checkpoint: the program resumes without committed offsets, the database
-    /// names its input topics, and each table that changes at all has only snapshots. One table that could be compared, such as a
-    /// total beside the offsets, makes all of them ordinary outputs.
-    fn is_in_checkpoint_database(&self, name: &str, plan: &Plan) -> bool {
-        let run = &self.runs[0];
-        let Some(path) = embedded_database(name) else { return false };
-        let is_inside = |name: &&Arc<str>| embedded_database(name) == Some(path);
-        let tables = Vec::from_iter(run.destinations().into_iter().filter(is_inside));
-        let is_snapshot =
-            |table: &&Arc<str>| self.runs.iter().all(|run| has_only_snapshots(run, table));
-        let (snapshots, others): (Vec<_>, Vec<_>) = tables.into_iter().partition(is_snapshot);
-        let is_named = |topic: &str| {
-            let writes = snapshots.iter().flat_map(|table| run.ledger.writes_to(table));
-            let mut fields = writes.flat_map(|write| &write.output.content.fields);
-            fields.any(|field| field.value.contains(topic))
-        };
-        let receipts = run.ledger.inputs.iter().flat_map(|input| &input.receipts);
-        let topics =
-            BTreeSet::from_iter(receipts.map(|receipt| receipt.delivery.partition.topic.as_str()));
-        !topics.is_empty()
-            && topics.into_iter().all(is_named)
-            && others.iter().all(|table| self.is_quiet(table))
-            && (self.has_effects || !self.work.iter().all(is_inside))
-            && self.has_position(name, plan)
+        let has_work = has_effects || run.destinations().into_iter().any(is_work);
+        State { runs, after_restart: LazyCell::new(after_restart), has_work }
     }
 
     /// True if an output is state, whether or not it could be compared.
-    pub fn is_evident(&self, name: &Arc<str>, plan: &Plan) -> bool {
+    pub fn is_evident(&self, name: &Arc<str>) -> bool {
         let run = &self.runs[0];
         // Without a restart, so that a file which only marks a start costs no run.
         let is_quiet = || self.is_quiet(name) && run.read_back.contains(name);
-        ((has_only_offsets(run, name) || is_quiet()) && self.is_read_back(name))
-            || self.is_in_checkpoint_database(name, plan)
+        (has_only_offsets(run, name) || is_quiet()) && self.is_read_back(name)
     }
 
     /// True if an output that cannot be compared is state. `contract` has the causes of those that can.
@@ -145,7 +105,7 @@ impl<'r> State<'r> {
     /// True if the program reads an output back, and has other work that can show whether it does so correctly.
     fn is_read_back(&self, name: &Arc<str>) -> bool {
         let run = &self.runs[0];
-        (self.has_effects || !self.work.is_empty())
+        self.has_work
             && !is_changelog(name)
             && (run.read_back.contains(name)
                 || (is_file(run, name) && self.after_restart.contains(name)))
@@ -176,37 +136,6 @@ impl<'r> State<'r> {
     }
 }
 
-/// True if a timer writes a table, which has no id of a record, and records change nothing in it that could be compared. So each
-/// column is binary, constant, a time, a part of the primary key, or an epoch. An epoch never decreases, which tells it from a
-/// column that has an epoch in one row and a total in another.
-fn has_only_snapshots(run: &SerialRun, table: &str) -> bool {
-    let epochs = ticks(run, run.ledger.writes_to(table));
-    let mut columns: BTreeMap<&str, (Vec<&str>, bool)> = BTreeMap::new();
-    for write in run.ledger.writes_to(table) {
-        let Change::Set(key) = &write.output.change else { continue };
-        for Field { name, value, .. } in &write.output.content.fields {
-            let member = name.split_once('.').map(|(_, member)| member);
-            let is_binary = member.is_some_and(|member| Field::BINARY.contains(&member));
-            let is_timestamp = words(value).next().is_some_and(is_time)
-                && !value.contains(|letter: char| letter.is_alphabetic() && !"TZ".contains(letter));
-            if !is_binary && !is_timestamp {
-                let (values, is_in_key) = columns.entry(name).or_insert((Vec::new(), true));
-                values.push(value);
-                *is_in_key &= key.contains(&**value);
-            }
-        }
-    }
-    let is_epoch = |name: &str, values: &[&str]| {
-        let numbers: Option<Vec<f64>> = values.iter().map(|value| value.parse().ok()).collect();
-        epochs.contains(&(name, 0)) && numbers.is_some_and(|numbers| numbers.is_sorted())
-    };
-    !epochs.is_empty()
-        && !has_ids(run, table)
-        && columns.iter().all(|(name, (values, is_in_key))| {
-            *is_in_key || values.iter().all(|value| *value == values[0]) || is_epoch(name, values)
-        })
-}
-
 /// True if each file of an output is like a queue: once the ids of records are gone from it, it is removed, or has the same content
 /// as the last time. Anything else that changes in it may be a total.
 fn is_drained(run: &SerialRun, name: &str) -> bool {
@@ -228,7 +157,7 @@ fn is_drained(run: &SerialRun, name: &str) -> bool {
 /// everything else.
 fn directories(name: &str) -> impl Iterator<Item = &str> {
     let all = name.match_indices('/').map(|(at, _)| &name[..=at]);
-    all.filter(|_| name.starts_with("file ")).skip(if name.starts_with("file /") { 2 } else { 0 })
+    all.skip(if name.starts_with("file /") { 2 } else { 0 })
 }
 
 /// True if an output has no id of a record, and the second half of the input leaves it as it is.
