@@ -304,7 +304,8 @@ fn overtaking(model: &Model<'_>, group: &str, record: &StoredRecord<'_>) -> Opti
 
 /// Returns a record that compaction seems to excuse, although its member had gone on to a later one. The member may have skipped
 /// it, or may still have had it in a worker or a buffer. Only a second delivery would have shown which. There is no such doubt
-/// if a simulated application has finished the record: its effects are then in a transaction that was not committed.
+/// if a simulated application has finished the record: its effects did not last, as after an abort, and no commit has passed it.
+/// Kafka resumes a group at its committed offset, so only the cleaning kept the record from being delivered again.
 pub(crate) fn overtaken<'a>(
     model: &'a Model<'a>,
     group: &str,
