@@ -68,6 +68,18 @@ pub(super) struct Runs<'r> {
 /// The outputs of the first run, each with its counterpart in the second, and whether they follow a record.
 type Pairs<'o> = Vec<(&'o Observed<'o>, Option<&'o Observed<'o>>, bool)>;
 
+/// An entry of one run that is compared by its final value.
+struct Entry<'o, 'r> {
+    versions: &'o [Observed<'o>],
+    /// False if it is deleted at the end.
+    exists: bool,
+    /// The inputs that were in hand when it was written.
+    writers: BTreeSet<&'r Class>,
+    /// Its last version that is no deletion, and the inputs whose ids that has.
+    last: &'o Observed<'o>,
+    named: BTreeSet<&'r Class>,
+}
+
 impl Runs<'_> {
     /// `mask` has the fields that the scenario masks.
     pub fn propose(&self, mask: Vec<String>) -> Result<Proposed, Obstacle> {
@@ -308,27 +320,28 @@ impl Runs<'_> {
                 let run = &self.runs[index];
                 let named = run.ledger.named_in(&last.write.output.content);
                 let named = BTreeSet::from_iter(named.iter().map(|work| &run.classes[*work]));
-                (versions, versions.last().filter(exists).is_some(), writers, last, named)
+                let exists = versions.last().filter(exists).is_some();
+                Entry { versions, exists, writers, last, named }
             });
             described.collect::<Vec<_>>()
         };
         let (one, mut others) = (entries(0), entries(1));
-        if one.iter().filter(|entry| entry.1).count()
-            != others.iter().filter(|entry| entry.1).count()
+        if one.iter().filter(|entry| entry.exists).count()
+            != others.iter().filter(|entry| entry.exists).count()
         {
             return Err("two serial runs left a different number of entries".into());
         }
         let mut pairs = Pairs::new();
-        for (versions, exists, writers, last, named) in one {
+        for Entry { versions, exists, writers, last, named } in one {
             // Keys may be generated, so entries are paired by the records that they name or that wrote them, and by their values.
             // Ids come first, because a delayed write happens while any record is in hand.
-            let alike = (0..others.len()).filter(|at| others[*at].1 == exists);
+            let alike = (0..others.len()).filter(|at| others[*at].exists == exists);
             let best = alike.max_by_key(|at| {
-                let (_, _, their_writers, theirs, their_named) = &others[*at];
-                (*their_named == named, *their_writers == writers, similarity(last, theirs))
+                let other = &others[*at];
+                (other.named == named, other.writers == writers, similarity(last, other.last))
             });
             let other = best.map(|at| others.swap_remove(at));
-            let counterpart = other.as_ref().map(|other| other.3);
+            let counterpart = other.as_ref().map(|other| other.last);
             let stable = masked(&last.item.fields, counterpart.map(|other| &other.item.fields))
                 .into_iter()
                 .collect();
@@ -336,7 +349,7 @@ impl Runs<'_> {
                 .iter()
                 .all(|version| read(&stable, &version.item.fields, Known::default()).is_some());
             // The runs differ in pace and order, so a timer or a count would have had other records in hand.
-            let follows_records = is_constant || other.is_none_or(|other| other.2 == writers);
+            let follows_records = is_constant || other.is_none_or(|other| other.writers == writers);
             if !follows_records && self.hint.is_some() {
                 return Err(HAS_NO_ID.into());
             }
