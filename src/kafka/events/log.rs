@@ -50,6 +50,8 @@ pub enum LogChange {
     /// The producer state was rebuilt after a recovery or a truncation. `start` is the log start offset, and `aborted`
     /// holds the offsets of the abort markers in the transaction index.
     ProducersRebuilt { start: Offset, producers: Vec<KnownProducer>, aborted: Vec<Offset> },
+    /// The state of a producer was removed, because it had been idle for `producer.id.expiration.ms`.
+    ProducerExpired { producer_id: i64 },
 }
 
 impl LogChange {

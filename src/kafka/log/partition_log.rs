@@ -171,10 +171,10 @@ impl Log {
         self.producers.start_verification(producer, first, supports_epoch_bump, now)
     }
 
-    /// Expires producers that have been idle for `producer.id.expiration.ms`; the broker calls it every
+    /// Expires producers that have been idle for `producer.id.expiration.ms`, and returns them. The broker calls it every
     /// `producer.id.expiration.check.interval.ms`.
-    pub fn remove_expired_producers(&mut self, now: WallTime) {
-        self.producers.remove_expired(now);
+    pub fn remove_expired_producers(&mut self, now: WallTime) -> Vec<retrial_types::ProducerId> {
+        self.producers.remove_expired(now)
     }
 
     /// Returns the last leader epoch with its first offset.

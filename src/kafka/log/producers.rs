@@ -479,11 +479,14 @@ impl Producers {
         last.collect()
     }
 
-    /// Removes producers that wrote nothing for `producer.id.expiration.ms`.
-    pub(crate) fn remove_expired(&mut self, now: WallTime) {
+    /// Removes and returns the producers that wrote nothing for `producer.id.expiration.ms`.
+    pub(crate) fn remove_expired(&mut self, now: WallTime) -> Vec<ProducerId> {
         let expiration = self.expiration;
-        self.entries.retain(|_, entry| !is_expired(entry, now, expiration));
         self.verifications.remove_expired(now, expiration);
+        let expired = self.entries.iter().filter(|(_, entry)| is_expired(entry, now, expiration));
+        let expired = Vec::from_iter(expired.map(|(id, _)| *id));
+        expired.iter().for_each(|id| _ = self.entries.remove(id));
+        expired
     }
 
     /// Loads the latest valid snapshot at or before `at_most`, and returns its offset. If there is none, the state

@@ -25,7 +25,7 @@ mod replicas;
 mod tests;
 mod violation;
 
-pub use exemptions::{may_forget_producer, stale_commit, unassigned};
+pub use exemptions::{of_unfenced_append, stale_commit, unassigned};
 pub use invariants::{BrokenInvariant, Invariants};
 pub use protocol::{above_high_watermark, deleted_too_early, rejected_marker};
 pub use replicas::{Invariant, InvariantViolation, LostByElection, Replicas};

@@ -59,8 +59,14 @@ clock-skew: SKEWED | step 0 b1 suffers moved-clock; b1 expires 1 => b1 expires 1
 clock-skew: SKEWED | 60s => 30s
 clock-skew: SKEWED | 0 b1 suffers => 0 billing/1 suffers
 offsets-removed: DELETION; step 0; b1 accepts billing/1 orders-0@1; b2 loads 1 billing/1 | step 0 => step 0; wait 60000
-producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 60000; b1 takes 7@2/1; log 0 2
-    | wait 60000 => wait 1000
+producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 60000; b1 expires-producer 7;
+    b1 takes 7@2/1; log 0 2 | wait 60000 => wait 1000
+producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 60000; b1 expires-producer 7;
+    b1 takes 7@2/1; log 0 2 | b1 expires-producer 7 => b1 expires-producer 8; b2 expires-producer 7
+producer-state-expired: shop initialises till; b1 takes 7@0/1; b1 takes 7@1:abort/2; wait 60000; b1 expires-producer 7;
+    b1 takes 7@2/1; log 0 2 | b1 takes 7@1:abort/2; wait 60000; b1 expires-producer 7 => b1 expires-producer 7; b1 takes 7@1:abort/2; wait 60000
+producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 60000; b1 rebuilds 1;
+    b1 takes 7@2/1; log 0 2 | b1 rebuilds 1 => b1 rebuilds 7=0~- 1
 late-transaction-request: shop ends; till initialises till; till opens; b1 takes 7@0/1; till acks 0;
     b1 decides till commit requested; b1 takes 7@1:commit/1; till ends abort; till ends; billing/1 ends; still nothing; log 0 end=2;
     b1 holds orders-0 2 7@0 7@1:commit | takes 7@1:commit/1 => takes 7@1:commit/2

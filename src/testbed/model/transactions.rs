@@ -361,7 +361,8 @@ impl<'a> Transactions<'a> {
 }
 
 impl Append {
-    pub(crate) fn of(event: &Event) -> Option<Append> {
+    /// Returns `None` unless the event is the append of a batch by a leader.
+    pub fn of(event: &Event) -> Option<Append> {
         let (_, change) = event.kind.log()?;
         let LogChange::Appended { producer_id: producer, base_sequence, transaction: part, .. } =
             *change

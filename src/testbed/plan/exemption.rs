@@ -140,8 +140,8 @@ exemptions! {
     }
     /// The clock of a replica or a producer was skewed, and retention depends on timestamps.
     ClockSkew { scope: "one partition: deletions that were early by no more than the skew", source: "retention.ms; KIP-33" }
-    /// The leader may have expired the producer's state, and with it the epoch that fences older requests. Expiry
-    /// goes by the timestamps of records, so it can happen at any time in a topic whose producer sets `timestamp`.
+    /// The leader has expired the producer's state, or has rebuilt it from a log without that producer. With it went the epoch
+    /// that fences older requests. Expiry goes by the timestamps of records, so it can come early if a producer sets `timestamp`.
     ProducerStateExpired { scope: "one batch", source: "producer.id.expiration.ms; KIP-360" }
     /// A delayed Produce or EndTxn request reached the next transaction, with transaction version 1 or without verification.
     LateTransactionRequest { scope: "one transaction", source: "KIP-890; KAFKA-17754" }

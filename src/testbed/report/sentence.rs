@@ -67,6 +67,7 @@ sentences! {
         Cleaned { upto } "compacts {partition} up to {upto}";
         Damaged { base, last, how } "{how} in the batch {partition}@{base}..{last}";
         ProducersRebuilt { producers } "knows {} of {partition}", count(producers.len(), "producer");
+        ProducerExpired { producer_id } "expires producer {producer_id} in {partition}";
         Found { batches } "{partition} is found on the disk, ending at {}", batches.last().map_or(0, |batch| batch.last.0 + 1);
     }
     EventKind::Replica { partition, change }, change: ReplicaChange {

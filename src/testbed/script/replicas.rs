@@ -25,6 +25,7 @@
 //! b1 compacts 2 without 0
 //! b1 recognises 2             a retry of the batch at this offset
 //! b1 expires 3                retention deletes what is before this
+//! b1 expires-producer 7       removes the state of this producer
 //! shop is-rejected shop#1 NotEnoughReplicasException   (or another error; `orders-0@shop#1` names the partition)
 //! trial checks                the end, after everything has healed
 //! trial finds-no-leader orders-0
@@ -223,6 +224,7 @@ fn change_of_log(verb: &str, words: &[&str]) -> Option<LogChange> {
     Some(match verb {
         "syncs" => LogChange::Flushed { upto: offset(words[0]) },
         "expires" => LogChange::StartMoved { offset: offset(words[0]) },
+        "expires-producer" => LogChange::ProducerExpired { producer_id: words[0].parse().unwrap() },
         "damages" => {
             let base = offset(words[0]);
             LogChange::Damaged { base, last: base, how: "flipped-bit".into() }

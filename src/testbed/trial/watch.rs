@@ -212,6 +212,7 @@ fn name_of_log(partition: &TopicPartition, change: &LogChange) -> Option<EventNa
         LogChange::Cleaned { .. } => EventName::Compacted,
         LogChange::Found { .. }
         | LogChange::Damaged { .. }
+        | LogChange::ProducerExpired { .. }
         | LogChange::ProducersRebuilt { .. } => return None,
     })
 }

@@ -45,7 +45,10 @@ impl Partitions {
     /// Removes from each log the producers that have been idle for `producer.id.expiration.ms`.
     pub fn expire_producers(&self, now: WallTime) {
         for partition in self.all() {
-            partition.log().remove_expired_producers(now);
+            let expired = partition.log().remove_expired_producers(now);
+            for producer in expired {
+                partition.observe(LogChange::ProducerExpired { producer_id: producer.0 });
+            }
         }
     }
 }

@@ -10,10 +10,10 @@ mod stalls;
 
 pub(crate) use assignments::is_in_upgrade;
 pub use assignments::unassigned;
+pub(crate) use expiry::of_unfenced;
+pub use expiry::of_unfenced_append;
 pub(crate) use historical_bugs::is_historical;
 pub(crate) use late_batches::of_late_batch;
 pub(crate) use losses::Losses;
 pub use stalls::stale_commit;
 pub(crate) use stalls::{of_lag, of_ownership, of_producer, of_settling};
-
-pub use expiry::may_forget_producer;

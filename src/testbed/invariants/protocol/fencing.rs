@@ -7,7 +7,7 @@ use retrial_plan::{Cause, Exemption};
 use retrial_types::{SortedMap, TopicPartition};
 
 use super::violation::ProtocolViolations;
-use crate::exemptions::may_forget_producer;
+use crate::exemptions::of_unfenced;
 use crate::violation::{Evidence, Violation, at};
 
 pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
@@ -37,11 +37,11 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
                 let Some(violation) = of_older_epoch(model, partition, [first, append]) else {
                     continue;
                 };
-                let [since, taken] = [first, append].map(|it| model.history.event(it.event).at);
-                let may_forget = may_forget_producer(model, partition, taken - since, append.event);
-                violations
-                    .add(None, violation)
-                    .exempt_if(may_forget, Exemption::ProducerStateExpired);
+                violations.add(None, violation).exempt_by(of_unfenced(
+                    model,
+                    partition,
+                    [first, append],
+                ));
             }
             if let Some(marker) = before.filter(|it| it.marker().is_some())
                 && let Some(record) = log.at(append.batch.base).and_then(|it| it.id.as_ref())

@@ -7,7 +7,7 @@ use retrial_types::{Offset, TopicPartition};
 
 use super::fencing::lifetime;
 use super::violation::{ProtocolViolations, is_real};
-use crate::exemptions::may_forget_producer;
+use crate::exemptions::of_unfenced_append;
 use crate::violation::{Evidence, Violation, at};
 
 type Place<'a> = (&'a TopicPartition, Offset);
@@ -48,16 +48,9 @@ fn left_open(
     let late = transaction.and_then(|it| late_append(model, it, (partition, offset)));
     let is_unverified = late.is_some() && model.history.setup.skips_verification;
     // Only its epoch fences a producer that was replaced.
-    let is_forgotten = late.as_ref().zip(transaction).is_some_and(|(late, transaction)| {
-        let append = model.history.event(late.event);
-        model.transactions.replacement(transaction).is_some_and(|event| event < append.id)
-            && may_forget_producer(
-                model,
-                partition,
-                append.at - model.history.event(transaction.begun).at,
-                append.id,
-            )
-    });
+    let replaced = transaction.and_then(|transaction| model.transactions.replacement(transaction));
+    let unfenced = late.as_ref().filter(|late| replaced.is_some_and(|event| event < late.event));
+    let unfenced = unfenced.and_then(|late| of_unfenced_append(model, partition, late.event));
     let cause = if late.is_some() { Cause::LateAppend } else { Cause::TransactionNotEnded };
     let was_over =
         transaction.map(|it| Evidence::new(it.last_event, format!("{} was over", it.name())));
@@ -72,7 +65,7 @@ fn left_open(
     .of([place]);
     let found = violations.add(None, violation).since(since);
     found.exempt_if(is_unverified, Exemption::LateTransactionRequest);
-    found.exempt_if(is_forgotten, Exemption::ProducerStateExpired);
+    found.exempt_by(unfenced);
     // A real program may end with an open transaction whose timeout is longer than the trial.
     let setup = &model.history.setup;
     let has_programs =

@@ -307,6 +307,8 @@ fn nothing_is_appended_to_a_transaction_after_its_end() {
         = not-fenced cluster protocol-conformance 0@3
         ! b1 appended orders-0@3 for a coordinator that was replaced
         * b1 takes 7@2/2 => wait 60000; b1 takes 7@2/1
+        = not-fenced cluster protocol-conformance 0@2
+        * b1 takes 7@2/2 => wait 60000; b1 expires-producer 7; b1 takes 7@2/1
         = holds cluster protocol-conformance
 
         # the coordinator aborts by itself

@@ -182,8 +182,10 @@ const PRODUCERS: &str = "
     = late-append shop transactions-atomic 0@2
     * b1 appends 2 => till initialises till-1; b1 appends 2
     = late-append orders no-hanging-transaction 0@2
-    After producer.id.expiration.ms the leader may have forgotten the producer.
+    That producer.id.expiration.ms has passed does not show that the leader has forgotten the producer.
     * b1 appends 2 => till initialises till-1; wait 60000; b1 appends 2
+    = late-append orders no-hanging-transaction 0@2
+    * b1 appends 2 => b1 takes 7@1:abort; till initialises till-1; wait 60000; b1 expires-producer 7; b1 takes 7@2
     = producer-forgotten orders no-hanging-transaction 0@2
 
     # a program is busy with its transaction while the logs are read back

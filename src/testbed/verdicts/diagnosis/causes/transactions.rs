@@ -4,7 +4,7 @@
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, NodeName, TransactionOutcome, TransactionResult,
 };
-use retrial_invariants::{Evidence, Reason, at, may_forget_producer};
+use retrial_invariants::{Evidence, Reason, at, of_unfenced_append};
 use retrial_model::{ReportedOutcome, Transaction};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
@@ -27,7 +27,7 @@ pub(crate) fn why_visible(
                 let id = transaction.transactional_id;
                 let says = format!("{node} became the producer with transactional.id {id}");
                 let may_forget = case.partitions.have_deletions()
-                    || may_forget_producer(case, partition, case.history.event(late).at, late);
+                    || of_unfenced_append(case, partition, late).is_some();
                 let cause = if may_forget { Cause::ProducerForgotten } else { Cause::LateAppend };
                 Some((cause, event, says))
             }
