@@ -64,6 +64,25 @@ fn a_binary_file_is_state_only_if_the_program_reads_it_back() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_database_is_state_only_if_it_has_nothing_but_snapshots() {
+    assert_has(&check("snapshots", 0, "--only=terminate"), &["table * in recovery.db: state"]);
+    for books in ["table", "pickled"] {
+        let report =
+            check("snapshots", 1, &format!("--only=error --fail-fast --env=BOOKS={books}"));
+        assert_has(&report, &["table snapshots in recovery.db is not tested"]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn what_a_timer_counts_is_no_total() {
+    assert_has(&check("renews_lease", 0, "--only=error"), &["✓ billing loses nothing"]);
+    let report = check("renews_lease", 1, "--only=error --fail-fast --env=BUG=yes");
+    assert_has(&report, &["table counters in counters.db: lost"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_ledger_is_work_although_the_program_reads_it_back() {
     let report = check("keeps_ledger", 1, "--only=error --fail-fast --env=BUG=yes");
     assert_has(&report, &["✗ billing loses work", "file ledger.jsonl: lost"]);
@@ -77,6 +96,7 @@ fn work_among_state_does_not_pass() {
         ("binary", "invoices.bin"),
         ("binary-total", "revenue.bin is not tested"),
         ("beside-checkpoint", "revenue.bin is not tested"),
+        ("in-checkpoint", "checkpoints/latest is not tested"),
         ("in-queue", "revenue.bin is not tested"),
         ("refund", "checkpoints/refund.json"),
     ] {

@@ -8,8 +8,8 @@ use std::{
 };
 
 use retrial_history::{
-    Event, EventId, EventKind, History, Input, MachineEvent, Medium, NO_RESPONSE, NodeName, Output,
-    ProgramEvent, RecordId, TrialEvent,
+    Content, Event, EventId, EventKind, History, Input, MachineEvent, Medium, NO_RESPONSE,
+    NodeName, Output, ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_plan::{EventName, Irregularity, Plan};
 use serde::{Deserialize, Serialize};
@@ -130,36 +130,80 @@ impl Recording {
         }
     }
 
-    /// Returns the machine and the virtual time of the first write to each file.
+    /// Returns the machine of each file and of each table in one, and the virtual time of its first write. A write after the first
+    /// input is preferred, since only that can show what the records change.
     pub fn files(&self) -> Vec<(String, Duration)> {
-        let mut names = BTreeSet::new();
-        let firsts = self.observations.iter().filter_map(|observation| match &observation.fact {
-            Fact::Output(output)
-                if output.medium == Medium::File && names.insert(&output.destination) =>
-            {
-                Some((output.by.to_string(), Duration::from_nanos(observation.at)))
+        let (mut firsts, mut has_input) = (BTreeMap::new(), false);
+        for Observation { at, fact, .. } in &self.observations {
+            match fact {
+                Fact::Input(_) => has_input = true,
+                Fact::Output(output) if is_on_disk(output) => {
+                    let own = (has_input, output.by.to_string(), Duration::from_nanos(*at));
+                    let first = firsts.entry(&output.destination).or_insert(own.clone());
+                    if has_input && !first.0 {
+                        *first = own;
+                    }
+                }
+                _ => {}
             }
-            _ => None,
-        });
-        firsts.collect()
+        }
+        firsts.into_values().map(|(_, machine, at)| (machine, at)).collect()
     }
 
-    /// Returns the outputs from which a program has read since this virtual time. A member that has received nothing since then
-    /// may yet read its committed offsets, so those are among them.
-    pub fn read_back(&self, since: Duration) -> BTreeSet<Arc<str>> {
-        let mut idle = BTreeSet::from_iter(self.groups.values().flat_map(|group| &group.members));
-        let mut read = BTreeSet::new();
-        for Observation { at, node, fact, .. } in &self.observations {
+    /// Returns the content of each write to a disk before this virtual time, by its destination.
+    fn written_before(&self, end: Duration) -> BTreeMap<&Arc<str>, Vec<&Content>> {
+        let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for observation in
+            self.observations.iter().take_while(|own| Duration::from_nanos(own.at) < end)
+        {
+            if let Fact::Output(output) = &observation.fact
+                && is_on_disk(output)
+            {
+                all.entry(&output.destination).or_default().push(&output.content);
+            }
+        }
+        all
+    }
+}
+
+/// What a repetition of the first serial run shows. Its records have other numbers in their values, and its programs are restarted.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Rerun {
+    /// The outputs from which a program has read after the restart. A member that has received nothing since then may yet read its
+    /// committed offsets, so those are among them.
+    pub(crate) read_back: BTreeSet<Arc<str>>,
+    /// The files and their tables that got other content before it. Both runs have the same seed, so only those numbers can have
+    /// caused that.
+    pub varied: BTreeSet<Arc<str>>,
+}
+
+impl Rerun {
+    /// `restart` is the virtual time of the restart.
+    pub fn of(first: &Recording, again: &Recording, restart: Duration) -> Self {
+        let mut idle = BTreeSet::from_iter(again.groups.values().flat_map(|group| &group.members));
+        let mut read_back = BTreeSet::new();
+        for Observation { at, node, fact, .. } in &again.observations {
             match fact {
-                _ if Duration::from_nanos(*at) < since => {}
-                Fact::ReadBack(output) => _ = read.insert(Arc::clone(output)),
+                _ if Duration::from_nanos(*at) < restart => {}
+                Fact::ReadBack(output) => _ = read_back.insert(Arc::clone(output)),
                 Fact::Input(_) => _ = idle.remove(node),
                 _ => {}
             }
         }
-        read.extend(idle.into_iter().map(|member| ProgramEvent::offsets_of(member)));
-        read
+        read_back.extend(idle.into_iter().map(|member| ProgramEvent::offsets_of(member)));
+        let (mut varied, again) = (first.written_before(restart), again.written_before(restart));
+        varied.retain(|name, contents| again.get(name) != Some(contents));
+        Rerun { read_back, varied: varied.into_keys().cloned().collect() }
     }
+}
+
+/// Returns the path of the file that has this table, if it is one of an embedded database.
+pub(crate) fn embedded_database(destination: &str) -> Option<&str> {
+    Some(destination.strip_prefix("table ")?.split_once(" in ")?.1)
+}
+
+fn is_on_disk(output: &Output) -> bool {
+    output.medium == Medium::File || embedded_database(&output.destination).is_some()
 }
 
 /// Returns the records that real programs have sent.

@@ -25,6 +25,8 @@ pub struct Context {
     pub servers: SortedMap<String, Arc<Server>>,
     /// True in the trial of `[setup]`. Its outputs are not used, and what a server has at its shutdown must be on its disk.
     pub is_setup: bool,
+    /// True in a serial run. Its digest is not used, and its binary files are compared with those of another.
+    pub is_serial: bool,
     pub tuning: Tuning,
 }
 
@@ -44,6 +46,7 @@ impl Context {
             directories,
             servers: plan.servers.keys().map(server).collect(),
             is_setup: false,
+            is_serial: false,
             tuning: Tuning::default(),
         }
     }

@@ -318,6 +318,8 @@ pub enum Untested<'n> {
     Gaps(&'n str),
     /// An output whose entries hardly any record changes.
     Unchanged(&'n str),
+    /// A field of this output that is masked, although records change it.
+    Masked(&'n str, &'n str),
     /// A story whose later part is read before its part in this topic.
     Lag(&'n str),
     /// The order in which two services write the entries of this output.
@@ -361,6 +363,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Sample(sample) => write!(f, "sample {sample}"),
             Untested::Gaps(output) => write!(f, "gaps in {output}"),
             Untested::Unchanged(output) => write!(f, "overwriting {output}"),
+            Untested::Masked(output, field) => write!(f, "{field} in {output}"),
             Untested::Writers(output) => write!(f, "order of writers at {output}"),
             Untested::Alternatives(topic) => write!(f, "alternatives in {topic}"),
             Untested::Intermediate(output) => write!(f, "intermediate records in {output}"),

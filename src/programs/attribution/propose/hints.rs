@@ -7,16 +7,17 @@ use std::{
 };
 
 use indexmap::IndexMap;
-use retrial_history::{Field, Medium, Output};
+use retrial_history::{Change, Field, Medium, Output};
 use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
 
 use crate::judge::{
     ids::{self, has_digit, is_time, lower_words},
     items::payload,
-    ledger::{Input, last_name},
+    ledger::{Input, Ledger, last_name},
     serial::SerialRun,
     template::words,
 };
+use crate::recording::embedded_database;
 
 pub(super) const LOOKUP: &str = "a lookup";
 pub(super) const LOG: &str = "a log";
@@ -197,8 +198,50 @@ pub(super) fn is_opaque(run: &SerialRun, name: &str) -> bool {
     is_file(run, name) && run.unreadable(name).is_some()
 }
 
+/// True for a table to which a timer keeps adding rows with binary content, and with nothing else that could be
+/// compared: each other column is constant, a time, or a part of the primary key.
+pub(super) fn has_snapshots(run: &SerialRun, name: &str) -> bool {
+    let [_, last_input, end] = run.times;
+    let (mut values, mut has_binary, mut is_growing) = (BTreeMap::new(), false, false);
+    for write in run.ledger.writes_to(name) {
+        let Change::Set(key) = &write.output.change else { continue };
+        is_growing |= write.previous.is_none() && write.at > last_input + (end - last_input) / 3;
+        for Field { name, value, .. } in &write.output.content.fields {
+            has_binary |= is_binary(name);
+            let is_free = is_binary(name) || key.contains(&**value) || has_time(value);
+            if !is_free && *values.entry(name).or_insert(value) != value {
+                return false;
+            }
+        }
+    }
+    embedded_database(name).is_some() && has_binary && is_growing
+}
+
+/// True for a field that stands for binary content, which may have anything in it.
+pub(super) fn is_binary(field: &str) -> bool {
+    field.rsplit_once('.').is_some_and(|(_, member)| Field::BINARY.contains(&member))
+}
+
+pub(super) fn has_time(text: &str) -> bool {
+    ids::words(text).any(is_time)
+}
+
+/// True if an output has the id of a record. If keys recur, one that the run happens to send only once does not count.
 pub(super) fn has_ids(run: &SerialRun, name: &str) -> bool {
-    run.ledger.writes_to(name).any(|write| !run.ledger.named_in(&write.output.content).is_empty())
+    let Ledger { inputs, ids, .. } = &run.ledger;
+    let key = |work: usize| (&run.samples[work], inputs[work].slots().get(Field::KEY));
+    let mut seen = BTreeSet::new();
+    let recurring = (0..inputs.len()).map(key).filter(|own| own.1.is_some() && !seen.insert(*own));
+    let recurring = BTreeSet::from_iter(recurring.map(|(sample, _)| sample));
+    let mut fields = run.ledger.writes_to(name).flat_map(|write| &write.output.content.fields);
+    fields.any(|field| {
+        ids.find_in(field).into_iter().any(|work| match key(work) {
+            (sample, Some(key)) if recurring.contains(sample) && field.value.contains(&**key) => {
+                ids.find(&field.value.replace(key, " ")).contains(&work)
+            }
+            _ => true,
+        })
+    })
 }
 
 /// True if an output has no id of a record, but the name of each input topic and the last offset of each partition, and if

@@ -13,6 +13,7 @@
 //! | `state` | the outputs that a program writes in order to read them back |
 //! | `splits` | the fields by which the records of another service may differ in kind |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
+//! | `masks` | the masked values that records change |
 //! | `templates` | generalises the outputs of a sample's records |
 //! | `variables` | the generated ids that several outputs share |
 //! | `intermediate` | the values that entries pass through |
@@ -24,6 +25,7 @@ mod background;
 mod hints;
 mod ids;
 mod intermediate;
+mod masks;
 mod merged;
 mod mirrors;
 mod outputs;
@@ -33,6 +35,7 @@ mod templates;
 mod variables;
 
 use std::{
+    cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -45,7 +48,7 @@ use retrial_plan::{
 };
 
 use self::outputs::{IS_NOT_GENERATED, Obstacle, Proposed, Runs};
-use self::state::{AfterRestart, State};
+use self::state::State;
 pub(crate) use self::{
     hints::{FAILURES, is_failure},
     ids::ids_line,
@@ -62,6 +65,7 @@ use crate::judge::{
     spec::{Destination, SerialOutput, Spec},
     template::{Known, has_mask, read_value},
 };
+use crate::recording::Rerun;
 
 /// A proposed contract.
 pub struct Proposal {
@@ -98,28 +102,27 @@ pub struct Inconclusive {
 }
 
 /// Proposes the contract of a group or a caller. `backlog` runs one member, first without input and then with all records at
-/// once. It is called only if an output may come from a timer, or depend on the size of a batch. `after_restart` returns the
-/// outputs that the program reads once it has been restarted. It is called only if a file may be state.
+/// once. It is called only if an output may come from a timer, or depend on the size of a batch. `rerun` is called only if a
+/// file may be state.
 pub fn propose(
     plan: &Plan,
     name: &str,
     planted: &PlantedIds,
     runs: &mut [SerialRun; 2],
     backlog: impl Fn() -> SerialRun,
-    after_restart: impl Fn() -> BTreeSet<Arc<str>>,
+    rerun: impl Fn() -> Rerun,
 ) -> Proposal {
     let irregular = |proposal: &Proposal| {
         proposal.contract.untested.values().filter(|why| *why == IS_NOT_GENERATED).count()
     };
-    let mut best =
-        propose_split(plan, name, planted, IndexMap::new(), runs, &backlog, &after_restart);
+    let mut best = propose_split(plan, name, planted, IndexMap::new(), runs, &backlog, &rerun);
     for (topic, field) in splits::candidates(runs) {
         if irregular(&best) > 0 {
             let mut split = best.contract.split.clone();
             split.insert(topic, field);
             best = std::cmp::min_by_key(
                 best,
-                propose_split(plan, name, planted, split, runs, &backlog, &after_restart),
+                propose_split(plan, name, planted, split, runs, &backlog, &rerun),
                 irregular,
             );
         }
@@ -141,13 +144,13 @@ fn propose_split(
     split: IndexMap<String, String>,
     runs: &mut [SerialRun; 2],
     backlog: &dyn Fn() -> SerialRun,
-    after_restart: AfterRestart<'_>,
+    rerun: &dyn Fn() -> Rerun,
 ) -> Proposal {
     let given = plan.contract.get(name).cloned().unwrap_or_default();
     let mut contract = ContractPlan { split, ..given.without_proposal() };
     add_ids(&mut contract, plan, name, planted, runs);
     let identified = contract.clone();
-    let backlog = std::cell::LazyCell::new(move || {
+    let backlog = LazyCell::new(move || {
         let mut run = backlog();
         run.identify(plan, &identified);
         run
@@ -162,7 +165,7 @@ fn propose_split(
     let only_output = hints::only_output(&runs[0]).filter(|_| !has_effects);
     let mut obstacles = Vec::new();
     let (mut matches, state) =
-        (BTreeMap::new(), State::new(runs, after_restart, has_effects || only_output.is_some()));
+        (BTreeMap::new(), State::new(runs, rerun, has_effects || only_output.is_some()));
     for output in names {
         let is_required = contract.level_of(output).is_some() || only_output == Some(output);
         let hint = hints::of_destination(runs, output).filter(|_| !is_required);
@@ -211,8 +214,11 @@ fn propose_split(
         }
     }
     let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
+    let mut comparable = contract.clone();
+    comparable.state.extend(obstacles.iter().map(|(output, ..)| output.to_string()));
+    let is_stateful = LazyCell::new(|| state::is_stateful(plan, name, comparable, &runs[0]));
     for (output, obstacle, hint, may_be_state) in obstacles {
-        if may_be_state && state.is_judged_indirectly(output, plan, &contract) {
+        if may_be_state && state.is_judged_indirectly(output, plan, &contract, &|| *is_stateful) {
             contract.state.push(output.to_string());
             continue;
         }
@@ -220,13 +226,15 @@ fn propose_split(
         let Some(obstacle) = obstacle else { continue };
         let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
         let own = Inconclusive { output: output.to_string(), is_disagreement };
-        let is_final = matches!(obstacle, Obstacle::NotGenerated);
+        let is_final = matches!(obstacle, Obstacle::NotGenerated | Obstacle::Snapshots);
         inconclusive.extend((hint.is_none() && !is_final).then_some(own));
         let why = match obstacle {
             Obstacle::Disagreement(line) if hint.is_none() => {
                 disagreements.push(line);
                 continue;
             }
+            Obstacle::Snapshots => "a timer keeps adding binary snapshots to it, which may hold work. If they are only a checkpoint, \
+                                    list it under `state`".into(),
             Obstacle::NotGenerated => IS_NOT_GENERATED.into(),
             Obstacle::Disagreement(why) | Obstacle::Other(why) => why,
         };
@@ -299,6 +307,10 @@ fn add(
             .extend((found.mask != contract.mask_of(output)).then(|| (name.clone(), found.mask)));
     }
     new.causes.extend(found.causes);
+    let why = "it differs between two runs without faults, and records seem to change it. If it is a total, let only the records of \
+               one key change it, and no timer";
+    let hidden = found.hidden.iter().map(|field| Untested::Masked(output, field).to_string());
+    new.untested.extend(hidden.map(|name| (name, why.into())));
     let required =
         ContractPlan { require: [(name.clone(), Level::AtLeastOnce)].into(), ..new.clone() };
     let fitted = Destination::fit(output, plan, &required, &runs[0]).map_err(|line| {

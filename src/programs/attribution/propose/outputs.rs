@@ -6,7 +6,8 @@ use retrial_history::{Change, Field};
 use retrial_plan::{CausedOutput, ContractPlan};
 
 use super::{
-    hints::{LOG, LOOKUP, is_own_header},
+    hints::{LOG, LOOKUP, has_snapshots, is_own_header},
+    masks::{self, has_only_timers, hiding_work, still_changing},
     templates::{Example, templates},
 };
 use crate::judge::{
@@ -27,6 +28,8 @@ pub(super) enum Obstacle {
     Disagreement(String),
     /// Its input comes from a real program, which no slower run changes.
     NotGenerated,
+    /// See [`has_snapshots`]. No slower run changes that either.
+    Snapshots,
     Other(String),
 }
 
@@ -35,7 +38,7 @@ impl Obstacle {
     pub fn is_of_timing(&self) -> bool {
         match self {
             Obstacle::Disagreement(_) => false,
-            Obstacle::NotGenerated => true,
+            Obstacle::NotGenerated | Obstacle::Snapshots => true,
             Obstacle::Other(why) => why != DEPENDS_ON_ORDER,
         }
     }
@@ -54,6 +57,8 @@ pub(super) struct Proposed {
     pub by_final_value: bool,
     pub has_background: bool,
     pub mask: Vec<String>,
+    /// See [`hiding_work`].
+    pub hidden: BTreeSet<String>,
 }
 
 /// The serial runs, for one destination.
@@ -85,6 +90,8 @@ impl Runs<'_> {
     pub fn propose(&self, mask: Vec<String>) -> Result<Proposed, Obstacle> {
         if self.is_heartbeat() {
             return Ok(Proposed { has_background: true, mask, ..Proposed::default() });
+        } else if has_snapshots(&self.runs[0], self.name) {
+            return Err(Obstacle::Snapshots);
         }
         let by_final_value = self.runs.iter().all(|run| has_shared_entry(run, self.name));
         let layout = self.layout(mask.clone(), by_final_value);
@@ -120,6 +127,9 @@ impl Runs<'_> {
         }
         if by_final_value && self.depends_on_order(&examples) {
             return Err(DEPENDS_ON_ORDER.into());
+        }
+        if self.hint.is_none() && !self.is_printed {
+            proposed.hidden = hiding_work(&self.runs[0], &examples, self.backlog);
         }
         proposed.causes = templates(self.name, &self.runs[0], examples);
         let is_irregular = |cause: &CausedOutput| cause.sample.is_none() || cause.times == Some(0);
@@ -185,15 +195,17 @@ impl Runs<'_> {
             .collect()
     }
 
-    /// True if a timer keeps setting each entry to one value, as in a service registry. The backlog run must have set as many
-    /// before its first input, which proves that no input is needed for any of them.
+    /// True if a timer keeps setting each entry to one value or to its own count, as in a service registry or a lease. The backlog
+    /// run must have set as many before its first input, which proves that no input is needed for any of them.
     fn is_heartbeat(&self) -> bool {
         let entries = |run: &SerialRun| run.ledger.entries(self.name).len();
         self.runs.iter().all(|run| is_repeated_by_timer(run, self.name)) && {
             let backlog = (self.backlog)();
             let early = backlog.ledger.entries(self.name);
             is_repeated_by_timer(backlog, self.name)
-                && early.iter().all(|writes| writes[0].at < backlog.times[0])
+                && early.iter().all(|writes| {
+                    writes[0].at < backlog.times[0] && has_only_timers(backlog, writes)
+                })
                 && self.runs.iter().all(|run| entries(run) <= early.len())
         }
     }
@@ -268,7 +280,10 @@ impl Runs<'_> {
                 .all(|output| output.work == 0 && output.write.output.change == Change::Append)
             && (first.classes.first() != second.classes.first() || !self.is_generated());
         let is_log = self.is_printed || self.hint == Some(LOG);
-        if is_lazy || (is_log && has_ids) || self.runs.iter().any(|run| is_periodic(run, self.name))
+        let is_work = self.hint.is_none() && !is_log;
+        if is_lazy
+            || (is_log && has_ids)
+            || self.runs.iter().any(|run| is_periodic(run, self.name, is_work))
         {
             return Ok(None);
         } else if !self.is_generated() {
@@ -373,6 +388,14 @@ impl Runs<'_> {
         let own =
             output.entry.as_ref().and_then(|_| all[0].iter().rfind(is_last)).unwrap_or(output);
         let mut marks = masked(&own.item.fields, other.map(|other| &other.item.fields));
+        let changing = own.entry.iter().flat_map(|_| still_changing(&self.runs[0], own.write));
+        for (name, position) in changing {
+            if let Some(value) = marks.get_mut(name) {
+                *value = map_words(value, |at, word| {
+                    if at == position { MASKED } else { word }.to_owned()
+                });
+            }
+        }
         if let Some(other) = other {
             let (ours, theirs) = (&own.item, &other.item);
             let is_unstable =
@@ -633,33 +656,43 @@ fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
     })
 }
 
-/// True if each entry is set to one value without an id, both before the last input and long after it.
+/// True if each entry is set without an id, both before the last input and long after it, and if all that changes in it goes on
+/// changing without input.
 fn is_repeated_by_timer(run: &SerialRun, name: &str) -> bool {
     let [_, last, end] = run.times;
-    let value = |write: &Write| own_fields(write);
     let entries = run.ledger.entries(name);
     !entries.is_empty()
         && entries.iter().all(|writes| {
-            let is_same = |write: &&Write| {
-                matches!(write.output.change, Change::Set(_)) && value(write) == value(writes[0])
+            let (first, latest) = (writes[0], writes[writes.len() - 1]);
+            let changing = still_changing(run, latest);
+            let rest = |write: &Write| {
+                let mut fields = own_fields(write);
+                for (name, value) in &mut fields {
+                    *value = map_words(value, |at, word| {
+                        if changing.contains(&(name, at)) { MASKED } else { word }.to_owned()
+                    });
+                }
+                fields
             };
-            writes.iter().all(is_same)
-                && run.ledger.named_in(&writes[0].output.content).is_empty()
-                && writes[0].at < last
-                && writes[writes.len() - 1].at > last + (end - last) / 3
+            let is_same = |write: &&Write| {
+                matches!(write.output.change, Change::Set(_))
+                    && rest(write) == rest(first)
+                    && run.ledger.named_in(&write.output.content).is_empty()
+            };
+            first.at < last && latest.at > last + (end - last) / 3 && writes.iter().all(is_same)
         })
 }
 
 /// True if a timer causes the writes without an id, and no record: they go on without input, at about the same rate, and what
-/// is constant in them then is the same while there is input.
-fn is_periodic(run: &SerialRun, name: &str) -> bool {
+/// is constant in them then is the same while there is input. If they look like work, no record may change a value in them at all.
+fn is_periodic(run: &SerialRun, name: &str, is_work: bool) -> bool {
     let [first, last, end] = run.times;
     let writes = run
         .ledger
         .writes_to(name)
         .filter(|write| run.ledger.named_in(&write.output.content).is_empty());
-    let (times, contents): (Vec<u64>, Vec<_>) =
-        writes.map(|write| (write.at, own_fields(write))).unzip();
+    let writes = Vec::from_iter(writes.map(|write| (write.at, own_fields(write))));
+    let (times, contents): (Vec<u64>, Vec<_>) = writes.iter().cloned().unzip();
     let count =
         |from: u64, to: u64| times.iter().filter(|at| (from..to).contains(at)).count() as u64;
     // The first third of the idle time may still have work, and a delayed flush is in only one of the others.
@@ -674,7 +707,7 @@ fn is_periodic(run: &SerialRun, name: &str) -> bool {
         .iter()
         .flat_map(Fields::keys)
         .any(|name| is_constant(quiet, name) && !is_constant(busy, name));
-    !follows_input
+    !(follows_input || (is_work && masks::follows_input(&writes, [first, last + third, end])))
         && !idle.contains(&0)
         && count(first, last) <= (idle[0].max(idle[1]) + 1) * (last - first) / third + idle[0]
 }

@@ -15,26 +15,23 @@ use indexmap::IndexMap;
 use retrial_history::{Field, ProgramEvent};
 use retrial_plan::{ContractPlan, Plan, matches_pattern};
 
-use super::hints::{has_ids, has_only_offsets, is_changelog, is_file, is_opaque, of_destination};
-use crate::judge::{ledger::Write, serial::SerialRun, template::SERIAL};
-
-/// The outputs that a program reads after a restart. They cost a further run, so they are asked for only if they matter.
-pub(super) type AfterRestart<'r> = &'r dyn Fn() -> BTreeSet<Arc<str>>;
+use super::hints::{
+    has_ids, has_only_offsets, has_snapshots, is_changelog, is_file, is_opaque, of_destination,
+};
+use crate::judge::{ledger::Write, serial::SerialRun, spec::Spec};
+use crate::recording::{Rerun, embedded_database};
 
 /// Finds the state of one program.
 pub(super) struct State<'r> {
     runs: &'r [SerialRun; 2],
-    after_restart: LazyCell<BTreeSet<Arc<str>>, AfterRestart<'r>>,
+    /// It costs a further run, so it is made only if it matters.
+    rerun: LazyCell<Rerun, &'r dyn Fn() -> Rerun>,
     has_work: bool,
 }
 
 impl<'r> State<'r> {
     /// `has_effects` is true if the program's work is known, although no output looks like it.
-    pub fn new(
-        runs: &'r [SerialRun; 2],
-        after_restart: AfterRestart<'r>,
-        has_effects: bool,
-    ) -> Self {
+    pub fn new(runs: &'r [SerialRun; 2], rerun: &'r dyn Fn() -> Rerun, has_effects: bool) -> Self {
         let run = &runs[0];
         let is_work = |name: &Arc<str>| {
             let may_be_state = is_file(run, name) || run.read_back.contains(name);
@@ -44,7 +41,7 @@ impl<'r> State<'r> {
                 && (!may_be_state || has_ids(run, name))
         };
         let has_work = has_effects || run.destinations().into_iter().any(is_work);
-        State { runs, after_restart: LazyCell::new(after_restart), has_work }
+        State { runs, rerun: LazyCell::new(rerun), has_work }
     }
 
     /// True if an output is state, whether or not it could be compared.
@@ -61,20 +58,44 @@ impl<'r> State<'r> {
         name: &Arc<str>,
         plan: &Plan,
         contract: &ContractPlan,
+        is_stateful: &dyn Fn() -> bool,
     ) -> bool {
         let run = &self.runs[0];
         if has_ids(run, name) {
             return is_drained(run, name) && self.is_read_back(name);
         }
-        let is_running = |(field, pattern): (&String, &String)| {
-            !field.starts_with(Field::HEADERS)
-                && (pattern.contains("{+") || pattern.contains(SERIAL))
-        };
-        let is_stateful = plan.has_followers()
-            || contract.causes.iter().flat_map(|cause| &cause.content).any(is_running);
+        // Without running values, no other output would show what it has of the records' values.
+        let has_only_position =
+            || self.has_position(name, plan) && !self.rerun.varied.contains(name);
         let is_checkpoint =
-            || self.is_only_checkpoint(name) && (is_stateful || self.has_position(name, plan));
-        self.is_read_back(name) && (!is_file(run, name) || self.is_quiet(name) || is_checkpoint())
+            || self.is_only_checkpoint(name) && (is_stateful() || has_only_position());
+        let is_bookkeeping = |table: &Arc<str>| {
+            self.is_quiet(table)
+                || (contract.background.contains_key(&**table)
+                    && contract.level_of(table).is_none())
+        };
+        match embedded_database(name) {
+            // A database is read whenever it is opened, so only the lack of any other position shows that it is needed.
+            Some(_) => {
+                self.has_work
+                    && has_snapshots(run, name)
+                    && self.siblings(name).all(is_bookkeeping)
+                    && self.has_position(name, plan)
+                    && is_checkpoint()
+            }
+            None => {
+                self.is_read_back(name)
+                    && (!is_file(run, name) || self.is_quiet(name) || is_checkpoint())
+            }
+        }
+    }
+
+    /// Returns the other tables in the embedded database of this one.
+    fn siblings(&self, table: &str) -> impl Iterator<Item = &'r Arc<str>> {
+        let all = self.runs[0].destinations().into_iter();
+        all.filter(move |other| {
+            ***other != *table && embedded_database(other) == embedded_database(table)
+        })
     }
 
     /// True unless a file outside of this one's directory may be the checkpoint. Nothing would then show which of them is needed.
@@ -82,10 +103,10 @@ impl<'r> State<'r> {
         let (run, own) = (&self.runs[0], directories(name).next().unwrap_or(name));
         let mut others = run.destinations().into_iter().filter(|other| !other.starts_with(own));
         !others.any(|other| {
-            (is_opaque(run, other) || has_only_offsets(run, other))
+            (is_opaque(run, other) || has_only_offsets(run, other) || has_snapshots(run, other))
                 && !has_ids(run, other)
                 && !self.is_quiet(other)
-                && self.is_read_back(other)
+                && (embedded_database(other).is_some() || self.is_read_back(other))
         })
     }
 
@@ -94,7 +115,7 @@ impl<'r> State<'r> {
     fn has_position(&self, name: &str, plan: &Plan) -> bool {
         self.runs[0].ledger.writes_to(name).map(|write| &*write.output.by).all(|machine| {
             !plan.servers.contains_key(machine)
-                && !self.after_restart.contains(&ProgramEvent::offsets_of(machine))
+                && !self.rerun.read_back.contains(&ProgramEvent::offsets_of(machine))
         })
     }
 
@@ -108,11 +129,11 @@ impl<'r> State<'r> {
         self.has_work
             && !is_changelog(name)
             && (run.read_back.contains(name)
-                || (is_file(run, name) && self.after_restart.contains(name)))
+                || (is_file(run, name) && self.rerun.read_back.contains(name)))
     }
 
-    /// Replaces each file of the state with the outermost directory in which no record leaves anything else. A fault leaves
-    /// drafts and further kinds of file there.
+    /// Replaces each file of the state with the outermost directory in which no record leaves anything else, and each table with
+    /// its database. A fault leaves drafts and further kinds of file there.
     pub fn widen(&self, contract: &mut ContractPlan) {
         let run = &self.runs[0];
         let others = run.destinations().into_iter().filter(|name| {
@@ -122,6 +143,9 @@ impl<'r> State<'r> {
         });
         let others = Vec::from_iter(others);
         let widened = contract.state.iter().map(|name| {
+            if let Some(path) = embedded_database(name) {
+                return format!("table * in {path}");
+            }
             let directory =
                 directories(name).find(|own| others.iter().all(|other| !other.starts_with(own)));
             directory.map_or(name.clone(), |directory| format!("{directory}*"))
@@ -134,6 +158,19 @@ impl<'r> State<'r> {
         keep_work(&mut contract.at_start);
         contract.untested.retain(|name, _| is_work(name));
     }
+}
+
+/// True if what a record causes depends on earlier records. `contract` must account for every output.
+pub(super) fn is_stateful(
+    plan: &Plan,
+    name: &str,
+    contract: ContractPlan,
+    run: &SerialRun,
+) -> bool {
+    let mut patterns = contract.causes.iter().flat_map(|cause| cause.content.values());
+    plan.has_followers()
+        || patterns.any(|pattern| pattern.contains("{+"))
+        || !Spec::of_identified(plan, name, contract, run).setup.stateful.is_empty()
 }
 
 /// True if each file of an output is like a queue: once the ids of records are gone from it, it is removed, or has the same content
@@ -157,7 +194,7 @@ fn is_drained(run: &SerialRun, name: &str) -> bool {
 /// everything else.
 fn directories(name: &str) -> impl Iterator<Item = &str> {
     let all = name.match_indices('/').map(|(at, _)| &name[..=at]);
-    all.skip(if name.starts_with("file /") { 2 } else { 0 })
+    all.filter(|_| name.starts_with("file ")).skip(if name.starts_with("file /") { 2 } else { 0 })
 }
 
 /// True if an output has no id of a record, and the second half of the input leaves it as it is.

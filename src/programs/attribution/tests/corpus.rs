@@ -8,7 +8,7 @@ use retrial_plan::Guarantee;
 use serde::Deserialize;
 
 use super::*;
-use crate::recording::Fact;
+use crate::recording::{Fact, Rerun};
 
 #[derive(Deserialize)]
 pub(super) struct Recorded {
@@ -20,9 +20,8 @@ pub(super) struct Recorded {
     planted: PlantedIds,
     /// Two serial runs, and one with a backlog.
     pub runs: [Recording; 3],
-    /// The outputs that the programs read after a restart, if the proposal has asked for that.
     #[serde(default)]
-    after_restart: BTreeSet<Arc<str>>,
+    rerun: Rerun,
     /// The last two of those runs are added to them.
     pub trials: Vec<Trial>,
     #[serde(skip)]
@@ -115,7 +114,7 @@ impl Recorded {
             let read = |run: usize| SerialRun::of(&self.runs[run], plan, name);
             let mut runs = [read(0), read(1)];
             let proposal =
-                propose(plan, name, planted, &mut runs, || read(2), || self.after_restart.clone());
+                propose(plan, name, planted, &mut runs, || read(2), || self.rerun.clone());
             (name.clone(), Arc::new(proposal.into_spec(plan, name, &mut runs[0])))
         });
         self.specs = all.collect();

@@ -296,7 +296,7 @@ impl<'p> Draft<'p> {
                 contract.untested.insert(peer(&format!("{host}:{port}")), why.into());
             }
         }
-        contract.waive.extend(self.input.stream.waivers());
+        contract.waive.extend(self.input.stream.waiver());
         let fed = self.services.len() > 1 && self.program.request.is_none();
         for relay in self.services.iter().filter(|service| fed && service.group.is_none()) {
             let why = "it reads no topic, so a record that it drops would not show. Declare its [inputs] in a scenario";

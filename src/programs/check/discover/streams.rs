@@ -20,8 +20,6 @@ pub(super) const WINDOWED: [&str; 4] = [
 ];
 /// The timestamp of all other records. Where several partitions feed one task, any two timestamps could make one of them late.
 pub(super) const CONSTANT: &str = "2026-01-01T00:00:00Z";
-/// The tables of Bytewax's recovery store, which has its offsets and snapshots.
-const RECOVERY_TABLES: [&str; 5] = ["parts", "exs", "snaps", "fronts", "commits"];
 
 /// What a program's outputs show of a stream processing framework.
 #[derive(Default)]
@@ -31,16 +29,12 @@ pub(super) struct Stream {
     /// True if that has binary keys, as the store of a window does.
     pub has_windows: bool,
     pub is_repartitioned: bool,
-    /// The outputs of a recovery store.
-    recovery: Vec<String>,
 }
 
 impl Stream {
     pub fn of(trial: &Trial) -> Self {
-        let (is_internal, mut stream, mut names) =
-            (internal_topics(trial), Stream::default(), SortedSet::new());
+        let (is_internal, mut stream) = (internal_topics(trial), Stream::default());
         for output in trial.history.events.iter().filter_map(|event| event.kind.output()) {
-            names.insert(&*output.destination);
             match output.destination.strip_prefix("topic ").filter(|topic| is_internal(topic)) {
                 Some(topic) if is_changelog(topic) => {
                     stream.has_store = true;
@@ -51,27 +45,13 @@ impl Stream {
                 None => {}
             }
         }
-        for file in names.iter().filter_map(|name| name.strip_prefix("table snaps in ")) {
-            let tables = RECOVERY_TABLES.map(|table| format!("table {table} in {file}"));
-            // The first is written when the store is created, which may be before the trial.
-            if file.ends_with("part-*.sqlite3")
-                && tables[1..].iter().all(|table| names.contains(&&**table))
-            {
-                stream.recovery.extend(tables);
-            }
-        }
         stream
     }
 
-    /// Returns the outputs that only the framework writes and reads, each with the reason why it need not be compared.
-    pub fn waivers(&self) -> impl Iterator<Item = (String, String)> {
-        let files = self
-            .has_store
-            .then(|| (STATE_FILES.into(), "they are restored from their changelogs".into()));
-        self.recovery
-            .iter()
-            .map(|table| (table.clone(), "the recovery store of Bytewax".into()))
-            .chain(files)
+    /// Returns the output that stands for the files of the stores, with the reason why it need not be compared.
+    pub fn waiver(&self) -> Option<(String, String)> {
+        let why = "they are restored from their changelogs";
+        self.has_store.then(|| (STATE_FILES.into(), why.into()))
     }
 }
 

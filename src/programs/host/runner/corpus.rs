@@ -3,9 +3,9 @@
 
 #![allow(clippy::disallowed_methods, reason = "no trial depends on these files")]
 
-use std::{collections::BTreeSet, env, fs, path::Path, sync::Arc};
+use std::{env, fs, path::Path};
 
-use retrial_attribution::{FinalLogs, Recording};
+use retrial_attribution::{FinalLogs, Recording, Rerun};
 use retrial_history::History;
 use retrial_model::Model;
 use retrial_plan::{Expectation, Plan};
@@ -47,11 +47,11 @@ pub(super) fn save_serial<'t>(
     plan: &Plan,
     names: &[String],
     runs: impl FnOnce() -> [&'t Trial; 3],
-    after_restart: impl FnOnce() -> BTreeSet<Arc<str>>,
+    rerun: impl FnOnce() -> Rerun,
 ) -> Option<String> {
     save("serial", || {
         let runs = runs().map(|run| recording(&run.history, &run.plan));
-        json!({ "plan": plan.with_references(), "names": names, "planted": planted_ids(plan), "runs": runs, "after_restart": after_restart() })
+        json!({ "plan": plan.with_references(), "names": names, "planted": planted_ids(plan), "runs": runs, "rerun": rerun() })
     })
 }
 

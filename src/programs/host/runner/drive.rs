@@ -66,8 +66,8 @@ pub(super) async fn drive(
     schedule: Option<Schedule>,
     seen: &RefCell<Seen>,
 ) -> Driven {
-    let tail = schedule.as_ref().map_or(Duration::ZERO, |schedule| schedule.tail);
-    let real = match surroundings.and_then(|given| Real::add(&machines, plan, seed, given, tail)) {
+    let add = |given| Real::add(&machines, plan, seed, given, schedule.as_ref());
+    let real = match surroundings.and_then(add) {
         Ok(real) => real,
         Err(error) => return Driven::not_set_up(&machines, error),
     };
@@ -128,8 +128,9 @@ impl Real {
         plan: &Arc<Plan>,
         seed: u64,
         Surroundings { sinks, stage, tuning, late, inspector, attributor, deadline }: Surroundings,
-        tail: Duration,
+        schedule: Option<&Schedule>,
     ) -> Result<Real, SetupError> {
+        let tail = schedule.map_or(Duration::ZERO, |schedule| schedule.tail);
         let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
         let directories = needs_directories.then(|| stage.directories(plan, seed)).transpose();
         let directories = directories.map_err(of_trial)?;
@@ -138,6 +139,7 @@ impl Real {
         let scope = stage.scope();
         let mut context = Context::new(plan, machines, directories.clone());
         (context.is_setup, context.tuning) = (scope.is_some(), tuning);
+        context.is_serial = schedule.is_some();
         let sinks = sinks.start(&context).map_err(of_trial)?;
         let programs = Programs::add(&context, &sinks, &probes).map_err(of_trial)?;
         let servers = Servers::add(&programs).map_err(of_trial)?;

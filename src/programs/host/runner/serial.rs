@@ -9,14 +9,14 @@ use std::{
     time::Duration,
 };
 
-use retrial_attribution::{Inconclusive, Recording, SerialRun, Spec, propose};
+use retrial_attribution::{Inconclusive, Recording, Rerun, SerialRun, Spec, propose};
 use retrial_env::WallTime;
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
 use retrial_plan::payloads::Generator;
 use retrial_plan::{
     Action, ChaosFault, ConfigMap, ContractPlan, End, NodeRef, Plan, ProducerPlan, RunPlan,
-    ServicePlan, Span, SpanRange, Start, Trigger, Victim,
+    ServicePlan, Span, SpanRange, Start, TextTemplate, Trigger, Victim,
 };
 use retrial_processes::StartCaches;
 use retrial_schemas::Schemas;
@@ -186,10 +186,10 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         };
         let second = LazyCell::new(|| trial(plan, true, (silence.mul_f64(1.3), tail), &caches));
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
-        let after_restart = LazyCell::new(|| {
-            let (order, delay) = (order(plan, false), Duration::ZERO);
-            let schedule = Schedule { order, delay, silence, tail };
-            read_after_restart(&first, |plan| run(plan, 1, schedule, None, caches.clone()))
+        let rerun = LazyCell::new(|| {
+            let schedule =
+                || Schedule { order: order(plan, false), delay: Duration::ZERO, silence, tail };
+            repeat(&first, |plan| run(&Arc::new(plan), 1, schedule(), None, caches.clone()))
         });
         let (mut all, mut inconclusive) = (Specs::new(), Vec::new());
         for name in names {
@@ -208,7 +208,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                         &planted,
                         &mut runs,
                         || read(&backlog),
-                        || after_restart.clone(),
+                        || rerun.clone(),
                     );
                     inconclusive
                         .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
@@ -218,12 +218,8 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             };
             all.insert(name.clone(), Arc::new(spec));
         }
-        let file = corpus::save_serial(
-            plan,
-            names,
-            || [&first, &second, &backlog],
-            || after_restart.clone(),
-        );
+        let file =
+            corpus::save_serial(plan, names, || [&first, &second, &backlog], || rerun.clone());
         Learnt { specs: all, caches: caches.clone(), irregular: inconclusive, file }
     };
     let usual = at_pace(is_slow);
@@ -268,16 +264,20 @@ fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
     plan
 }
 
-/// Repeats a run with a restart of each program soon after all its files have been written, and returns the outputs that they read.
-fn read_after_restart(first: &Trial, run: impl FnOnce(&Arc<Plan>) -> Trial) -> BTreeSet<Arc<str>> {
+/// Repeats a run with other numbers in its input, and with a restart of each program soon after all its files have been written.
+fn repeat(first: &Trial, run: impl Fn(Plan) -> Trial) -> Rerun {
     /// The time for a checkpoint of each partition to be completed, and that for a program to start, to outlast its old session of 45 seconds, and to resume.
     const WRITES_WITHIN: Duration = Duration::from_secs(12);
     const RESTORES_WITHIN: Duration = Duration::from_secs(75);
-    let files = Recording::of(&first.history, &first.plan, |_| None).files();
-    let Some(last) = files.iter().map(|(_, at)| *at).max() else { return BTreeSet::new() };
+    let read = |trial: &Trial| Recording::of(&trial.history, &trial.plan, |_| None);
+    let original = read(first);
+    let files = original.files();
+    let Some(last) = files.iter().map(|(_, at)| *at).max() else { return Rerun::default() };
     let at = Span(last + WRITES_WITHIN);
     let machines = BTreeSet::from_iter(files.into_iter().map(|(machine, _)| machine));
     let mut plan = Plan::clone(&first.plan);
+    (plan.run.end, plan.run.heal) = (End::At(at), false);
+    let control = plan.clone();
     for (index, machine) in machines.into_iter().enumerate() {
         let (id, victim) = (format!("restart-{index}"), Victim::Node(NodeRef::Name(machine)));
         plan.steps.extend(ChaosFault::Crash.steps(
@@ -287,9 +287,36 @@ fn read_after_restart(first: &Trial, run: impl FnOnce(&Arc<Plan>) -> Trial) -> B
             Span::from_millis(1),
         ));
     }
-    (plan.run.end, plan.run.heal) = (End::At(Span(at.0 + RESTORES_WITHIN)), false);
-    let trial = run(&Arc::new(plan));
-    Recording::of(&trial.history, &trial.plan, |_| None).read_back(at.0)
+    plan.run.end = End::At(Span(at.0 + RESTORES_WITHIN));
+    let values =
+        plan.producers.values_mut().flat_map(|own| own.samples.iter_mut().chain([&mut own.value]));
+    let bodies =
+        plan.callers.values_mut().flat_map(|own| own.samples.iter_mut().chain(&mut own.body));
+    values.chain(bodies).for_each(vary_numbers);
+    let again = read(&run(plan));
+    match Rerun::of(&original, &again, at.0) {
+        // The first run may have filled the start caches, and then had another timing.
+        rerun if !rerun.varied.is_empty() => Rerun::of(&read(&run(control)), &again, at.0),
+        rerun => rerun,
+    }
+}
+
+/// Changes the last digit of each number that stands by itself, unlike one in a date, an id or a placeholder. The length stays the
+/// same, and so does the timing of a run.
+fn vary_numbers(TextTemplate(text): &mut TextTemplate) {
+    const SEPARATORS: [char; 12] = [' ', '\t', '"', ',', ';', '|', '=', '&', '[', ']', '{', '}'];
+    let pieces = text.split_inclusive(SEPARATORS).map(|piece| {
+        let word = piece.trim_end_matches(SEPARATORS);
+        let is_number = word.trim_start_matches(':').parse::<f64>().is_ok();
+        match word.chars().last().and_then(|last| last.to_digit(10)).filter(|_| is_number) {
+            Some(digit) => {
+                let other = if digit == 9 { 8 } else { digit + 1 };
+                format!("{}{other}{}", &word[..word.len() - 1], &piece[word.len()..])
+            }
+            None => piece.to_owned(),
+        }
+    });
+    *text = pieces.collect();
 }
 
 /// Returns the records in the order of their planned times. With `is_shuffled`, those of each producer keep only the order
@@ -391,4 +418,22 @@ fn failure(trial: &Trial, group: &str) -> Option<Spec> {
             }
         })
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_numbers_that_stand_by_themselves_are_varied() {
+        let mut text = TextTemplate(
+            r#"{"id":"o-{pass+20}","n":25,"all": [-1.9,"7"],"at":"2026-01-01 23:59:59","v":"é2"}"#
+                .into(),
+        );
+        vary_numbers(&mut text);
+        assert_eq!(
+            text.0,
+            r#"{"id":"o-{pass+20}","n":26,"all": [-1.8,"8"],"at":"2026-01-01 23:59:59","v":"é2"}"#
+        );
+    }
 }

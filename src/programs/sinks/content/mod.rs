@@ -117,8 +117,8 @@ impl Decoder {
             return self.scalar(name, &number.to_string());
         }
         // The hash stands for all that is not a string.
-        self.scalar(&json::member(name, "hash"), &format!("{:032x}", xxh3_128(bytes)));
-        let name = json::member(name, "string");
+        let [hash, name] = Field::BINARY.map(|member| json::member(name, member));
+        self.scalar(&hash, &format!("{:032x}", xxh3_128(bytes)));
         for string in binary::strings(bytes) {
             self.scalar(&name, string);
         }

@@ -44,6 +44,8 @@ pub(super) struct Changes {
     /// The hashes and the numbers of recent versions of unreadable files, the latest first.
     versions: VecDeque<(u64, u64)>,
     last_version: u64,
+    /// True if a version is named after the hash of its whole content instead.
+    pub has_hashes: bool,
 }
 
 impl Changes {
@@ -84,7 +86,10 @@ impl Changes {
     pub fn push_unknown(&mut self, path: &Arc<Path>, why: &str, content: &[u8]) {
         let end = &content[content.len().saturating_sub(SEARCHED_BYTES)..];
         let texts = end.split(|byte| !byte.is_ascii_graphic()).filter(|text| text.len() > 4);
-        let version = (!end.is_empty()).then(|| format!("(v{})", self.version(xxh3_64(end))));
+        let version = (!end.is_empty()).then(|| match self.has_hashes {
+            true => format!("({:016x})", xxh3_64(content)),
+            false => format!("(v{})", self.version(xxh3_64(end))),
+        });
         let texts = texts.chain(version.as_ref().map(String::as_bytes));
         let change = Change::Unknown(why.into());
         self.list.push(EntryChange {

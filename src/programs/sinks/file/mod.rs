@@ -56,11 +56,13 @@ pub(crate) fn except(is_claimed: IsClaimed) -> Factory {
     Box::new(move |context| {
         let changelogs = Changelogs::default();
         let machines = context.observed_machines().map(|node| {
+            let mut tree = Tree::default();
+            tree.changes.has_hashes = context.is_serial;
             let local = Local::new(
                 context,
                 &node,
                 OfMachine {
-                    tree: Tree::default(),
+                    tree,
                     changelogs: Arc::clone(&changelogs),
                     is_claimed,
                     leftovers: BTreeSet::new(),

@@ -1,0 +1,221 @@
+//! Finds the masks that would hide work.
+//!
+//! A value that differs between the serial runs is masked, since no trial could be compared with it. That is harmless for a time, a
+//! generated id, a record's position or the count of a timer. But a total differs too if a timer also changes it, or if it depends
+//! on the order of records with different keys. Nothing would show a wrong one, so such a mask is a question.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    hints::{has_time, is_binary},
+    templates::Example,
+};
+use crate::judge::{
+    ids::has_digit,
+    ledger::Write,
+    serial::SerialRun,
+    template::{Fields, MASKED, increment, words},
+};
+
+/// The fewest values that can show whether they depend on each other.
+const MIN_SERIES: usize = 8;
+/// The fewest digits of a number that is taken for a generated id. Those that are made from a clock have at least as many.
+const ID_DIGITS: usize = 13;
+
+/// A field, and the position of a word in it.
+type Place<'f> = (&'f str, usize);
+
+/// Returns the fields in which records change a masked value. `examples` are in the order of their entries, and else of their writes.
+pub(super) fn hiding_work<'r>(
+    run: &SerialRun,
+    examples: &[Example<'_>],
+    backlog: impl Fn() -> &'r SerialRun,
+) -> BTreeSet<String> {
+    let mut all: BTreeMap<(Place<'_>, Option<usize>), Vec<_>> = BTreeMap::new();
+    for example in examples {
+        let own = example.masked.iter().filter(|(name, marks)| {
+            marks.contains(MASKED) && !example.observed.item.incidental.contains(*name)
+        });
+        for (name, marks) in own {
+            let values = words(&example.fields[name]).into_iter().enumerate();
+            let is_masked = |at: usize| marks == MASKED || words(marks).get(at) == Some(&MASKED);
+            let entry = example.observed.entry.as_ref().map(|(entry, _)| *entry);
+            for (at, word) in values.filter(|(at, word)| is_masked(*at) && !has_time(word)) {
+                all.entry(((name, at), entry)).or_default().push((example, word));
+            }
+        }
+    }
+    // Entries that are written only once are like appended outputs.
+    let mut appended: BTreeMap<Place<'_>, Vec<_>> = BTreeMap::new();
+    let mut hiding = BTreeSet::new();
+    for ((place, entry), series) in all {
+        let write = series[0].0.observed.write;
+        if entry.is_none() || (write.previous.is_none() && write.next.is_none()) {
+            appended.entry(place).or_default().extend(series);
+        } else if (is_binary(place.0) || numbers(run, &series).is_some())
+            && !is_counted_by_timer(backlog(), write, place)
+        {
+            hiding.insert(place.0.to_owned());
+        }
+    }
+    appended.retain(|_, series| is_running(run, series));
+    hiding.into_iter().chain(appended.into_keys().map(|(name, _)| name.to_owned())).collect()
+}
+
+/// Returns the places of an entry to which a timer keeps giving new values. They get at least two after the last input, and the run
+/// ends before the next is overdue. Both serial runs may be equally long, so their final values do not show that.
+pub(super) fn still_changing<'r>(run: &'r SerialRun, last: &'r Write) -> Vec<Place<'r>> {
+    let [_, last_input, end] = run.times;
+    let writes =
+        std::iter::successors(Some(last), |write| Some(&run.ledger.writes[write.previous?]));
+    let mut all = changes(Vec::from_iter(writes).into_iter().rev());
+    all.retain(|_, changes| match changes[..] {
+        [.., (before, _), (last, _)] => {
+            before > last_input && end - last <= (last - before) * 3 / 2
+        }
+        _ => false,
+    });
+    all.into_keys().collect()
+}
+
+/// True if no record changes a number or any binary content in this entry of the run with a backlog.
+pub(super) fn has_only_timers(backlog: &SerialRun, writes: &[&Write]) -> bool {
+    changes(writes.iter().copied()).into_iter().all(|(place, values)| {
+        let may_be_total = |(_, word): &(u64, &str)| {
+            is_binary(place.0) || (number(word).is_some() && !has_time(word))
+        };
+        values.len() < 2
+            || !values.iter().all(may_be_total)
+            || is_counted_by_timer(backlog, writes[0], place)
+    })
+}
+
+/// Returns the values that the writes of one entry give each word, each with the virtual time of that change.
+fn changes<'w>(
+    writes: impl Iterator<Item = &'w Write>,
+) -> BTreeMap<Place<'w>, Vec<(u64, &'w str)>> {
+    let mut all: BTreeMap<_, Vec<(u64, &str)>> = BTreeMap::new();
+    for write in writes {
+        for field in write.output.content.fields.iter().filter(|field| !field.is_incidental) {
+            for (at, word) in words(&field.value).into_iter().enumerate() {
+                let own = all.entry((&*field.name, at)).or_default();
+                if own.last().is_none_or(|(_, last)| *last != word) {
+                    own.push((write.at, word));
+                }
+            }
+        }
+    }
+    all
+}
+
+/// True if a number in the entry of this write goes on with a backlog as it did before there was any input: by the same step, and no
+/// more often. The records arrive at once, so whatever they added to it would be a different step, or a further one.
+fn is_counted_by_timer(backlog: &SerialRun, write: &Write, place: Place<'_>) -> bool {
+    let entries = backlog.ledger.entries(&write.output.destination);
+    let key = write.output.change.key();
+    let same = entries.into_iter().find(|writes| writes[0].output.change.key() == key);
+    let values = same.and_then(|writes| changes(writes.into_iter()).remove(&place));
+    let steps = values.unwrap_or_default();
+    let steps = steps.windows(2).map(|pair| {
+        let [(since, before), (at, after)] = [pair[0], pair[1]];
+        Some((at, at - since, increment(number(before)?.1, number(after)?.1)))
+    });
+    let Some(steps) = steps.collect::<Option<Vec<_>>>() else { return false };
+    // The first step may follow a value from the start.
+    let (idle, busy) = steps.split_at(steps.partition_point(|(at, ..)| *at < backlog.times[0]));
+    let Some((_, period, step)) = idle.iter().skip(1).min_by_key(|(_, period, _)| period) else {
+        return false;
+    };
+    busy.iter().all(|(_, interval, own)| own == step && *interval >= period * 3 / 4)
+}
+
+/// True if each number of a sample is near the one before it, unlike a random one or a duration, and if they are no sequence.
+fn is_running(run: &SerialRun, series: &mut [(&Example<'_>, &str)]) -> bool {
+    series.sort_by_key(|(example, _)| example.observed.write.event);
+    let Some(values) = numbers(run, series) else { return false };
+    let values = Vec::from_iter(values.into_iter().map(|value| increment(0.0, value)));
+    let sorted = |values: &[i64]| Vec::from_iter(BTreeSet::from_iter(values.iter().copied()));
+    let is_sequence = sorted(&values)
+        .windows(2)
+        .all(|pair| pair[0].checked_add(increment(0.0, 1.0)) == Some(pair[1]));
+    let mut by_sample: BTreeMap<_, Vec<i64>> = BTreeMap::new();
+    for ((example, _), value) in series.iter().zip(&values) {
+        by_sample.entry(&run.samples[example.observed.work]).or_default().push(*value);
+    }
+    // Between independent values, the rank changes by a third of all ranks on average. Ranks are immune to outliers.
+    let drifts = |values: &Vec<i64>| {
+        let distinct = sorted(values);
+        let rank = |value: i64| distinct.partition_point(|own| *own < value);
+        let path: usize = values.windows(2).map(|pair| rank(pair[0]).abs_diff(rank(pair[1]))).sum();
+        distinct.len() >= MIN_SERIES && 6 * path <= distinct.len() * values.len()
+    };
+    !is_sequence && by_sample.values().chain([&values]).any(drifts)
+}
+
+/// Returns the numbers in these words; `None` if they are generated ids, or the positions of their records.
+fn numbers(run: &SerialRun, series: &[(&Example<'_>, &str)]) -> Option<Vec<f64>> {
+    let parsed = series.iter().map(|(_, word)| number(word)).collect::<Option<Vec<_>>>()?;
+    let is_position = series.iter().zip(&parsed).all(|((example, _), (_, value))| {
+        run.ledger.inputs[example.observed.work].receipts.iter().any(|receipt| {
+            let (partition, offset) =
+                (receipt.delivery.partition.partition, receipt.delivery.offset.0);
+            [offset, offset + 1, partition.into()].iter().any(|own| *own as f64 == *value)
+        })
+    });
+    let is_id = parsed.iter().any(|(text, value)| {
+        *text != parsed[0].0 || value.abs() >= 10f64.powi(ID_DIGITS as i32 - 1)
+    });
+    (!is_position && !is_id).then(|| parsed.into_iter().map(|(_, value)| value).collect())
+}
+
+/// Returns the text around the only number in a word, such as a currency, and that number.
+fn number(word: &str) -> Option<([&str; 2], f64)> {
+    let digit = word.find(|own: char| own.is_ascii_digit())?;
+    let start = if word[..digit].ends_with('-') { digit - 1 } else { digit };
+    let end = word.rfind(|own: char| own.is_ascii_digit())? + 1;
+    let value = word[start..end].parse().ok().filter(|value: &f64| value.is_finite())?;
+    Some(([&word[..start], &word[end..]], value))
+}
+
+/// True if records change a value that a timer keeps writing, so that its writes must not be masked as background. `writes` have the
+/// virtual time and the fields of each, and `idle` is the time after which no record has any work left.
+pub(super) fn follows_input(writes: &[(u64, Fields)], [first, idle, end]: [u64; 3]) -> bool {
+    // One series for each field, and for each kind of write: those that differ only in words with digits.
+    let mut all: BTreeMap<_, Vec<(u64, &str)>> = BTreeMap::new();
+    for (at, fields) in writes.iter().filter(|(at, _)| *at >= first) {
+        let words =
+            fields.iter().filter(|(_, value)| !has_time(value)).flat_map(|(name, value)| {
+                words(value)
+                    .into_iter()
+                    .enumerate()
+                    .map(move |(position, word)| ((name, position), word))
+            });
+        let (varying, kind): (Vec<_>, Vec<_>) = words.partition(|(_, word)| has_digit(word));
+        for (place, word) in varying {
+            all.entry((kind.clone(), place)).or_default().push((*at, word));
+        }
+    }
+    all.values().any(|series| {
+        let (busy, quiet) = series.split_at(series.partition_point(|(at, _)| *at < idle));
+        let (earlier, later) =
+            quiet.split_at(quiet.partition_point(|(at, _)| *at < idle.midpoint(end)));
+        let [busy_values, earlier, later] = [busy, earlier, later]
+            .map(|part| BTreeSet::from_iter(part.iter().map(|(_, word)| *word)));
+        match earlier == later {
+            true => !later.is_empty() && !busy_values.is_subset(&later),
+            false => changes_its_rate(busy, quiet) == Some(true),
+        }
+    })
+}
+
+/// True if a number moves differently while there is input, by more than its steps without input can explain. `None` unless there are
+/// enough values, and all are numbers.
+fn changes_its_rate(busy: &[(u64, &str)], quiet: &[(u64, &str)]) -> Option<bool> {
+    let parse = |(at, word): &(u64, &str)| Some((*at as f64, number(word)?.1));
+    let (start, quiet) =
+        (parse(busy.first()?)?, quiet.iter().map(parse).collect::<Option<Vec<_>>>()?);
+    let [from, .., to] = quiet[..] else { return None };
+    let largest = quiet.windows(2).map(|pair| (pair[1].1 - pair[0].1).abs()).fold(0.0, f64::max);
+    let expected = (to.1 - from.1) * (from.0 - start.0) / (to.0 - from.0);
+    Some((from.1 - start.1 - expected).abs() > 3.0 * largest + expected.abs() / 4.0)
+}
