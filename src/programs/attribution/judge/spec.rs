@@ -561,7 +561,7 @@ fn describe_first(cause: &CausedOutput, matches: &[SerialOutput]) -> Option<Stri
 
 fn describe_unchanged(name: &str) -> String {
     format!(
-        "nearly all records leave the entries of {name} as they were, so a lost write would not show. Pass samples that \
+        "nearly all records leave the entries of {name} as they were, apart from masked values, so a lost write would not show. Pass samples that \
          change them"
     )
 }

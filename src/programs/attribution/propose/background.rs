@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::hints::{is_credential, is_secret};
 use crate::judge::{
     ids::has_digit,
-    items::Layout,
+    items::{Item, Layout},
     ledger::Write,
     serial::SerialRun,
     template::{ANY, Fields, MASKED, MAX_VALUE_BYTES, Template, is_null, map_words},
@@ -20,19 +20,36 @@ pub(super) fn anything() -> Vec<Template> {
 }
 
 /// Returns the content of the selected writes without an id. Each word with a digit is masked, because a later start has another
-/// time, process or count, and so is each field on which the runs disagree.
+/// time, process or count, and so is each field on which the runs disagree. A number that a timer never changes is kept.
 pub(super) fn contents(
     runs: &[SerialRun; 2],
     layout: &Layout,
+    is_timer: bool,
     is_selected: impl Fn(&Write) -> bool,
 ) -> Vec<Template> {
     // By the names of their fields, the contents in each run.
     let mut shapes = BTreeMap::<Vec<String>, [BTreeSet<Fields>; 2]>::new();
-    for (index, SerialRun { ledger, .. }) in runs.iter().enumerate() {
+    let items = runs.each_ref().map(|SerialRun { ledger, .. }| {
         let writes = ledger.writes.iter().filter(|write| is_selected(write));
         let items = writes.flat_map(|write| write.items(&ledger.ids, layout));
-        for item in items.filter(|item| item.named.is_empty()) {
-            let own = item.own_fields().map(|(name, value)| (name.clone(), pattern(name, value)));
+        Vec::from_iter(items.filter(|item| item.named.is_empty()))
+    });
+    let mut values = BTreeMap::<_, Vec<_>>::new();
+    for (name, value) in items.iter().flatten().flat_map(Item::own_fields) {
+        values.entry(name).or_default().push(value);
+    }
+    values.retain(|name, all| {
+        let is_number = all[0].parse::<f64>().is_ok() && !is_secret(name) && !is_credential(name);
+        is_timer && is_number && all.iter().all(|value| *value == all[0])
+    });
+    for (index, items) in items.iter().enumerate() {
+        for item in items {
+            let own = item.own_fields().map(|(name, value)| {
+                (
+                    name.clone(),
+                    if values.contains_key(name) { value.clone() } else { pattern(name, value) },
+                )
+            });
             let own = Fields::from_iter(own);
             shapes.entry(own.keys().cloned().collect()).or_default()[index].insert(own);
         }

@@ -3,72 +3,79 @@
 //! A value that differs between the serial runs is masked, since no trial could be compared with it. That is harmless for a time, a
 //! generated id, a record's position or the count of a timer. But a total differs too if a timer also changes it, or if it depends
 //! on the order of records with different keys. Nothing would show a wrong one, so such a mask is a question.
+//!
+//! A run with other numbers in its records shows what is computed from those. It cannot show a count, and it varies only the
+//! numbers that a sample spells out. So the course of a value is examined as well.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     hints::{has_time, is_binary},
+    outputs::Runs,
     templates::Example,
 };
 use crate::judge::{
     ids::has_digit,
     ledger::Write,
     serial::SerialRun,
-    template::{Fields, MASKED, increment, words},
+    template::{Fields, MASKED, increment, is_null, words},
 };
 
-/// The fewest values that can show whether they depend on each other.
-const MIN_SERIES: usize = 8;
 /// The fewest digits of a number that is taken for a generated id. Those that are made from a clock have at least as many.
 const ID_DIGITS: usize = 13;
 
 /// A field, and the position of a word in it.
 type Place<'f> = (&'f str, usize);
 
-/// Returns the fields in which records change a masked value. `examples` are in the order of their entries, and else of their writes.
-pub(super) fn hiding_work<'r>(
-    run: &SerialRun,
-    examples: &[Example<'_>],
-    backlog: impl Fn() -> &'r SerialRun,
-) -> BTreeSet<String> {
-    let mut all: BTreeMap<(Place<'_>, Option<usize>), Vec<_>> = BTreeMap::new();
+/// Returns the fields in which records change a masked value. `examples` are in the order of their writes.
+pub(super) fn hiding_work(runs: &Runs<'_>, examples: &[Example<'_>]) -> BTreeSet<String> {
+    let run = &runs.runs[0];
+    let mut all: BTreeMap<Place<'_>, Vec<_>> = BTreeMap::new();
     for example in examples {
         let own = example.masked.iter().filter(|(name, marks)| {
             marks.contains(MASKED) && !example.observed.item.incidental.contains(*name)
         });
         for (name, marks) in own {
-            let values = words(&example.fields[name]).into_iter().enumerate();
-            let is_masked = |at: usize| marks == MASKED || words(marks).get(at) == Some(&MASKED);
-            let entry = example.observed.entry.as_ref().map(|(entry, _)| *entry);
-            for (at, word) in values.filter(|(at, word)| is_masked(*at) && !has_time(word)) {
-                all.entry(((name, at), entry)).or_default().push((example, word));
+            let (value, own_marks) = (&example.fields[name], words(marks));
+            for (at, word) in words(value).into_iter().enumerate() {
+                let is_masked = marks == MASKED || own_marks.get(at) == Some(&MASKED);
+                if is_masked && (is_binary(name) || has_time(value) || number(word).is_some()) {
+                    all.entry((name, at)).or_default().push((example, word));
+                }
             }
         }
     }
-    // Entries that are written only once are like appended outputs.
-    let mut appended: BTreeMap<Place<'_>, Vec<_>> = BTreeMap::new();
-    let mut hiding = BTreeSet::new();
-    for ((place, entry), series) in all {
-        let write = series[0].0.observed.write;
-        if entry.is_none() || (write.previous.is_none() && write.next.is_none()) {
-            appended.entry(place).or_default().extend(series);
-        } else if (is_binary(place.0) || numbers(run, &series).is_some())
-            && !is_counted_by_timer(backlog(), write, place)
-        {
-            hiding.insert(place.0.to_owned());
-        }
-    }
-    appended.retain(|_, series| is_running(run, series));
-    hiding.into_iter().chain(appended.into_keys().map(|(name, _)| name.to_owned())).collect()
+    all.retain(|&place, series| {
+        let is_plain = !series.iter().any(|(_, word)| has_time(word));
+        let is_changed = |(example, _): &(&Example<'_>, &str)| {
+            let write = example.observed.write;
+            write.next.is_none()
+                && may_be_total(run, write, place)
+                && !is_counted_by_timer((runs.backlog)(), write, place)
+        };
+        let may_count = is_plain && (is_binary(place.0) || numbers(run, series).is_some());
+        (may_count && series.iter().any(is_changed))
+            || (is_plain && is_running_sum(run, series))
+            || (runs.rerun)().has_varied_word(runs.name, place)
+    });
+    all.into_keys().map(|(name, _)| name.to_owned()).collect()
+}
+
+/// True if a word of the entry with this last write has had several values, unless they look like measurements: fractions that
+/// stop changing with the input.
+fn may_be_total(run: &SerialRun, last: &Write, place: Place<'_>) -> bool {
+    let values = history(run, last).remove(&place).unwrap_or_default();
+    let is_fraction =
+        |(_, word): &(u64, &str)| number(word).is_some_and(|(_, value)| value.fract() != 0.0);
+    values.iter().filter(|(_, word)| !is_null(word)).count() > 1
+        && (!values.iter().all(is_fraction) || still_changing(run, last).contains(&place))
 }
 
 /// Returns the places of an entry to which a timer keeps giving new values. They get at least two after the last input, and the run
 /// ends before the next is overdue. Both serial runs may be equally long, so their final values do not show that.
 pub(super) fn still_changing<'r>(run: &'r SerialRun, last: &'r Write) -> Vec<Place<'r>> {
     let [_, last_input, end] = run.times;
-    let writes =
-        std::iter::successors(Some(last), |write| Some(&run.ledger.writes[write.previous?]));
-    let mut all = changes(Vec::from_iter(writes).into_iter().rev());
+    let mut all = history(run, last);
     all.retain(|_, changes| match changes[..] {
         [.., (before, _), (last, _)] => {
             before > last_input && end - last <= (last - before) * 3 / 2
@@ -76,6 +83,13 @@ pub(super) fn still_changing<'r>(run: &'r SerialRun, last: &'r Write) -> Vec<Pla
         _ => false,
     });
     all.into_keys().collect()
+}
+
+/// Returns the [`changes`] of the entry with this last write.
+fn history<'r>(run: &'r SerialRun, last: &'r Write) -> BTreeMap<Place<'r>, Vec<(u64, &'r str)>> {
+    let writes =
+        std::iter::successors(Some(last), |write| Some(&run.ledger.writes[write.previous?]));
+    changes(Vec::from_iter(writes).into_iter().rev())
 }
 
 /// True if no record changes a number or any binary content in this entry of the run with a backlog.
@@ -108,8 +122,8 @@ fn changes<'w>(
     all
 }
 
-/// True if a number in the entry of this write goes on with a backlog as it did before there was any input: by the same step, and no
-/// more often. The records arrive at once, so whatever they added to it would be a different step, or a further one.
+/// True if a number in the entry of this write goes on with a backlog as it did before there was any input: in the same direction, and
+/// never ahead of its period. The records arrive at once, so whatever they added to it would put it ahead, or turn it back.
 fn is_counted_by_timer(backlog: &SerialRun, write: &Write, place: Place<'_>) -> bool {
     let entries = backlog.ledger.entries(&write.output.destination);
     let key = write.output.change.key();
@@ -123,33 +137,29 @@ fn is_counted_by_timer(backlog: &SerialRun, write: &Write, place: Place<'_>) -> 
     let Some(steps) = steps.collect::<Option<Vec<_>>>() else { return false };
     // The first step may follow a value from the start.
     let (idle, busy) = steps.split_at(steps.partition_point(|(at, ..)| *at < backlog.times[0]));
-    let Some((_, period, step)) = idle.iter().skip(1).min_by_key(|(_, period, _)| period) else {
+    let (Some((_, period, step)), Some((since, ..))) =
+        (idle.iter().skip(1).min_by_key(|(_, period, _)| period), idle.last())
+    else {
         return false;
     };
-    busy.iter().all(|(_, interval, own)| own == step && *interval >= period * 3 / 4)
+    let mut count = 0.0;
+    busy.iter().all(|(at, _, own)| {
+        let steps = *own as f64 / *step as f64;
+        count += steps;
+        steps >= 1.0 && steps.fract() == 0.0 && count <= (at - since) as f64 / *period as f64 + 0.5
+    })
 }
 
-/// True if each number of a sample is near the one before it, unlike a random one or a duration, and if they are no sequence.
-fn is_running(run: &SerialRun, series: &mut [(&Example<'_>, &str)]) -> bool {
+/// True if most numbers differ from the one before by a number of their record. A step of 1 is that of a sequence.
+fn is_running_sum(run: &SerialRun, series: &mut [(&Example<'_>, &str)]) -> bool {
     series.sort_by_key(|(example, _)| example.observed.write.event);
     let Some(values) = numbers(run, series) else { return false };
-    let values = Vec::from_iter(values.into_iter().map(|value| increment(0.0, value)));
-    let sorted = |values: &[i64]| Vec::from_iter(BTreeSet::from_iter(values.iter().copied()));
-    let is_sequence = sorted(&values)
-        .windows(2)
-        .all(|pair| pair[0].checked_add(increment(0.0, 1.0)) == Some(pair[1]));
-    let mut by_sample: BTreeMap<_, Vec<i64>> = BTreeMap::new();
-    for ((example, _), value) in series.iter().zip(&values) {
-        by_sample.entry(&run.samples[example.observed.work]).or_default().push(*value);
-    }
-    // Between independent values, the rank changes by a third of all ranks on average. Ranks are immune to outliers.
-    let drifts = |values: &Vec<i64>| {
-        let distinct = sorted(values);
-        let rank = |value: i64| distinct.partition_point(|own| *own < value);
-        let path: usize = values.windows(2).map(|pair| rank(pair[0]).abs_diff(rank(pair[1]))).sum();
-        distinct.len() >= MIN_SERIES && 6 * path <= distinct.len() * values.len()
-    };
-    !is_sequence && by_sample.values().chain([&values]).any(drifts)
+    let shares = (1..values.len()).filter(|at| {
+        let input = &run.ledger.inputs[series[*at].0.observed.work];
+        let step = increment(values[at - 1], values[*at]).unsigned_abs() as f64 / 1e6;
+        step != 0.0 && step != 1.0 && (input.has_number(step) || input.has_number(-step))
+    });
+    2 * shares.count() > values.len()
 }
 
 /// Returns the numbers in these words; `None` if they are generated ids, or the positions of their records.

@@ -103,7 +103,7 @@ pub struct Inconclusive {
 
 /// Proposes the contract of a group or a caller. `backlog` runs one member, first without input and then with all records at
 /// once. It is called only if an output may come from a timer, or depend on the size of a batch. `rerun` is called only if a
-/// file may be state.
+/// file may be state, or if a number or a time is masked.
 pub fn propose(
     plan: &Plan,
     name: &str,
@@ -115,6 +115,8 @@ pub fn propose(
     let irregular = |proposal: &Proposal| {
         proposal.contract.untested.values().filter(|why| *why == IS_NOT_GENERATED).count()
     };
+    let rerun = LazyCell::new(rerun);
+    let rerun = || &*rerun;
     let mut best = propose_split(plan, name, planted, IndexMap::new(), runs, &backlog, &rerun);
     for (topic, field) in splits::candidates(runs) {
         if irregular(&best) > 0 {
@@ -137,14 +139,14 @@ pub fn propose(
 }
 
 /// Like [`propose`], with this [`ContractPlan::split`].
-fn propose_split(
+fn propose_split<'r>(
     plan: &Plan,
     name: &str,
     planted: &PlantedIds,
     split: IndexMap<String, String>,
     runs: &mut [SerialRun; 2],
     backlog: &dyn Fn() -> SerialRun,
-    rerun: &dyn Fn() -> Rerun,
+    rerun: &dyn Fn() -> &'r Rerun,
 ) -> Proposal {
     let given = plan.contract.get(name).cloned().unwrap_or_default();
     let mut contract = ContractPlan { split, ..given.without_proposal() };
@@ -157,15 +159,16 @@ fn propose_split(
     });
     merged::add(&mut contract, runs, || &backlog);
     runs.iter_mut().for_each(|run| run.merge(&contract));
+    let backlog = || &*backlog;
     let names: BTreeSet<_> = runs.iter().flat_map(SerialRun::destinations).collect();
     adapt(&mut contract, &given, &names, plan.groups.contains_key(name));
     contract.waive.extend(delegated(plan, name, &given, runs));
     let effects = plan.groups.get(name).map(|group| &group.effect);
     let has_effects = !effects.unwrap_or_else(|| &plan.callers[name].effect).is_empty();
     let only_output = hints::only_output(&runs[0]).filter(|_| !has_effects);
-    let mut obstacles = Vec::new();
+    let (mut obstacles, rerun) = (Vec::new(), || rerun());
     let (mut matches, state) =
-        (BTreeMap::new(), State::new(runs, rerun, has_effects || only_output.is_some()));
+        (BTreeMap::new(), State::new(runs, &rerun, has_effects || only_output.is_some()));
     for output in names {
         let is_required = contract.level_of(output).is_some() || only_output == Some(output);
         let hint = hints::of_destination(runs, output).filter(|_| !is_required);
@@ -185,7 +188,8 @@ fn propose_split(
             continue;
         }
         let given_mask = contract.mask_of(output).to_vec();
-        let proposer = Runs { runs, name: output, hint, is_printed, backlog: &|| &backlog };
+        let proposer =
+            Runs { runs, name: output, hint, is_printed, backlog: &backlog, rerun: &rerun };
         let mask = merged::mask(&contract, output, given_mask.clone());
         let mut found = match proposer.propose(mask) {
             Ok(found) => found,
@@ -216,9 +220,9 @@ fn propose_split(
     let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
     let mut comparable = contract.clone();
     comparable.state.extend(obstacles.iter().map(|(output, ..)| output.to_string()));
-    let is_stateful = LazyCell::new(|| state::is_stateful(plan, name, comparable, &runs[0]));
+    let running = LazyCell::new(|| state::running_values(plan, name, comparable, &runs[0]));
     for (output, obstacle, hint, may_be_state) in obstacles {
-        if may_be_state && state.is_judged_indirectly(output, plan, &contract, &|| *is_stateful) {
+        if may_be_state && state.is_judged_indirectly(output, plan, &contract, &|| &running) {
             contract.state.push(output.to_string());
             continue;
         }
@@ -233,8 +237,7 @@ fn propose_split(
                 disagreements.push(line);
                 continue;
             }
-            Obstacle::Snapshots => "a timer keeps adding binary snapshots to it, which may hold work. If they are only a checkpoint, \
-                                    list it under `state`".into(),
+            Obstacle::Snapshots => "a timer keeps adding binary snapshots to it, which may hold more than a position in the input".into(),
             Obstacle::NotGenerated => IS_NOT_GENERATED.into(),
             Obstacle::Disagreement(why) | Obstacle::Other(why) => why,
         };
@@ -307,8 +310,8 @@ fn add(
             .extend((found.mask != contract.mask_of(output)).then(|| (name.clone(), found.mask)));
     }
     new.causes.extend(found.causes);
-    let why = "it differs between two runs without faults, and records seem to change it. If it is a total, let only the records of \
-               one key change it, and no timer";
+    let why = "it differs between two runs without faults, and records seem to change it. If it is a total, let it depend only on \
+               the records of one key, and not on time or chance";
     let hidden = found.hidden.iter().map(|field| Untested::Masked(output, field).to_string());
     new.untested.extend(hidden.map(|name| (name, why.into())));
     let required =
@@ -327,18 +330,19 @@ fn add(
             cause.first = templates::first(cause, &matches[0]);
         }
     }
-    // Lookups, logs and what only a timer writes may have any content.
+    // Lookups and logs may have any content.
     let is_work =
         contract.level_of(output).is_some() || hints::of_destination(runs, output).is_none();
     let is_uncaused = |write: &Write| {
         write.output.destination == *output && (found.has_background || write.during.is_none())
     };
-    let contents = || background::contents(runs, &destination.layout, is_uncaused);
+    let contents =
+        || background::contents(runs, &destination.layout, found.has_background, is_uncaused);
     if !found.has_background {
         let contents = Some(contents()).filter(|contents| !contents.is_empty());
         let contents = contents.map(|own| if is_work { own } else { background::anything() });
         new.at_start.extend(contents.map(|contents| (name.clone(), contents)));
-    } else if is_work && !destination.templates.is_empty() {
+    } else if is_work {
         new.background.insert(name.clone(), contents());
     }
     let values = intermediate::values(&destination, runs);

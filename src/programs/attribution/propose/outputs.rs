@@ -17,8 +17,9 @@ use crate::judge::{
     serial::{Class, Observed, SerialRun},
     template::{Fields, Known, MASKED, generalise, is_null, map_words, read, skeleton, words},
 };
+use crate::recording::Rerun;
 
-const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing. Put {uuid} or {id} into a field of the records that reaches it";
+const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing, like a report of a timer. If they are work, put {uuid} or {id} into a field of the records that reaches it";
 pub(super) const IS_NOT_GENERATED: &str = "its input comes from a real program, and not every record causes the same outputs with an id of its own. Check this program alone, with samples";
 const DEPENDS_ON_ORDER: &str = "records with different keys overwrite one entry, so no final value is the right one. Let the key of the records select the entry";
 
@@ -68,6 +69,7 @@ pub(super) struct Runs<'r> {
     pub hint: Option<&'static str>,
     pub is_printed: bool,
     pub backlog: &'r dyn Fn() -> &'r SerialRun,
+    pub rerun: &'r dyn Fn() -> &'r Rerun,
 }
 
 /// The outputs of the first run, each with its counterpart in the second, and whether they follow a record.
@@ -129,7 +131,7 @@ impl Runs<'_> {
             return Err(DEPENDS_ON_ORDER.into());
         }
         if self.hint.is_none() && !self.is_printed {
-            proposed.hidden = hiding_work(&self.runs[0], &examples, self.backlog);
+            proposed.hidden = hiding_work(self, &examples);
         }
         proposed.causes = templates(self.name, &self.runs[0], examples);
         let is_irregular = |cause: &CausedOutput| cause.sample.is_none() || cause.times == Some(0);
@@ -388,8 +390,7 @@ impl Runs<'_> {
         let own =
             output.entry.as_ref().and_then(|_| all[0].iter().rfind(is_last)).unwrap_or(output);
         let mut marks = masked(&own.item.fields, other.map(|other| &other.item.fields));
-        let changing = own.entry.iter().flat_map(|_| still_changing(&self.runs[0], own.write));
-        for (name, position) in changing {
+        for (name, position) in still_changing(&self.runs[0], own.write) {
             if let Some(value) = marks.get_mut(name) {
                 *value = map_words(value, |at, word| {
                     if at == position { MASKED } else { word }.to_owned()

@@ -6,7 +6,6 @@
 //! state only if there is a way in which the other outputs depend on it. Otherwise nothing would judge it, which is a question.
 
 use std::{
-    cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -18,20 +17,24 @@ use retrial_plan::{ContractPlan, Plan, matches_pattern};
 use super::hints::{
     has_ids, has_only_offsets, has_snapshots, is_changelog, is_file, is_opaque, of_destination,
 };
-use crate::judge::{ledger::Write, serial::SerialRun, spec::Spec};
+use crate::judge::{ledger::Write, serial::SerialRun, spec::Spec, template::SERIAL};
 use crate::recording::{Rerun, embedded_database};
 
 /// Finds the state of one program.
 pub(super) struct State<'r> {
     runs: &'r [SerialRun; 2],
     /// It costs a further run, so it is made only if it matters.
-    rerun: LazyCell<Rerun, &'r dyn Fn() -> Rerun>,
+    rerun: &'r dyn Fn() -> &'r Rerun,
     has_work: bool,
 }
 
 impl<'r> State<'r> {
     /// `has_effects` is true if the program's work is known, although no output looks like it.
-    pub fn new(runs: &'r [SerialRun; 2], rerun: &'r dyn Fn() -> Rerun, has_effects: bool) -> Self {
+    pub fn new(
+        runs: &'r [SerialRun; 2],
+        rerun: &'r dyn Fn() -> &'r Rerun,
+        has_effects: bool,
+    ) -> Self {
         let run = &runs[0];
         let is_work = |name: &Arc<str>| {
             let may_be_state = is_file(run, name) || run.read_back.contains(name);
@@ -41,7 +44,7 @@ impl<'r> State<'r> {
                 && (!may_be_state || has_ids(run, name))
         };
         let has_work = has_effects || run.destinations().into_iter().any(is_work);
-        State { runs, rerun: LazyCell::new(rerun), has_work }
+        State { runs, rerun, has_work }
     }
 
     /// True if an output is state, whether or not it could be compared.
@@ -53,22 +56,25 @@ impl<'r> State<'r> {
     }
 
     /// True if an output that cannot be compared is state. `contract` has the causes of those that can.
-    pub fn is_judged_indirectly(
+    pub fn is_judged_indirectly<'v>(
         &self,
         name: &Arc<str>,
         plan: &Plan,
         contract: &ContractPlan,
-        is_stateful: &dyn Fn() -> bool,
+        running: &dyn Fn() -> &'v Vec<(String, String)>,
     ) -> bool {
         let run = &self.runs[0];
         if has_ids(run, name) {
             return is_drained(run, name) && self.is_read_back(name);
         }
-        // Without running values, no other output would show what it has of the records' values.
-        let has_only_position =
-            || self.has_position(name, plan) && !self.rerun.varied.contains(name);
-        let is_checkpoint =
-            || self.is_only_checkpoint(name) && (is_stateful() || has_only_position());
+        // If it has numbers of the records, a running value in another output must show those.
+        let is_needed = || match (self.rerun)().varied_files.contains(name) {
+            true => running()
+                .iter()
+                .any(|(output, field)| (self.rerun)().has_varied_field(output, field)),
+            false => self.has_position(name, plan) || !running().is_empty(),
+        };
+        let is_checkpoint = || self.is_only_checkpoint(name) && is_needed();
         let is_bookkeeping = |table: &Arc<str>| {
             self.is_quiet(table)
                 || (contract.background.contains_key(&**table)
@@ -113,9 +119,9 @@ impl<'r> State<'r> {
     /// True if the writer of a file has to know by itself where its input continues. A web service need not, and neither does a
     /// consumer that resumes from the committed offsets of its group.
     fn has_position(&self, name: &str, plan: &Plan) -> bool {
-        self.runs[0].ledger.writes_to(name).map(|write| &*write.output.by).all(|machine| {
+        self.runs[1].ledger.writes_to(name).map(|write| &*write.output.by).all(|machine| {
             !plan.servers.contains_key(machine)
-                && !self.rerun.read_back.contains(&ProgramEvent::offsets_of(machine))
+                && !(self.rerun)().read_back.contains(&ProgramEvent::offsets_of(machine))
         })
     }
 
@@ -129,7 +135,7 @@ impl<'r> State<'r> {
         self.has_work
             && !is_changelog(name)
             && (run.read_back.contains(name)
-                || (is_file(run, name) && self.rerun.read_back.contains(name)))
+                || (is_file(run, name) && (self.rerun)().read_back.contains(name)))
     }
 
     /// Replaces each file of the state with the outermost directory in which no record leaves anything else, and each table with
@@ -160,17 +166,26 @@ impl<'r> State<'r> {
     }
 }
 
-/// True if what a record causes depends on earlier records. `contract` must account for every output.
-pub(super) fn is_stateful(
+/// Returns the outputs and their fields whose values depend on earlier records. `contract` must account for every output.
+pub(super) fn running_values(
     plan: &Plan,
     name: &str,
     contract: ContractPlan,
     run: &SerialRun,
-) -> bool {
-    let mut patterns = contract.causes.iter().flat_map(|cause| cause.content.values());
-    plan.has_followers()
-        || patterns.any(|pattern| pattern.contains("{+"))
-        || !Spec::of_identified(plan, name, contract, run).setup.stateful.is_empty()
+) -> Vec<(String, String)> {
+    let stateful = Spec::of_identified(plan, name, contract.clone(), run).setup.stateful.clone();
+    let mut patterns: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for cause in &contract.causes {
+        for (field, pattern) in &cause.content {
+            patterns.entry((cause.output.clone(), field.clone())).or_default().insert(pattern);
+        }
+    }
+    patterns.retain(|(output, _), all| {
+        let has = |placeholder| all.iter().any(|pattern| pattern.contains(placeholder));
+        let is_stateful = stateful.iter().any(|own| **own == **output);
+        plan.has_followers() || has("{+") || (is_stateful && (all.len() > 1 || has(SERIAL)))
+    });
+    patterns.into_keys().collect()
 }
 
 /// True if each file of an output is like a queue: once the ids of records are gone from it, it is removed, or has the same content

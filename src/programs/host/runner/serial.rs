@@ -150,18 +150,8 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
     }
     let saved = |name| plan.contract.get(name).filter(|contract| contract.is_saved());
     let is_slow = names.iter().filter_map(saved).any(|contract| contract.slow);
-    let trial = |plan: &Plan,
-                 is_second: bool,
-                 (silence, tail): (Duration, Duration),
-                 caches: &StartCaches| {
-        // A backlog follows a time without input, which shows what timers write by themselves.
-        let delay = if silence == Duration::ZERO { TAIL } else { Duration::ZERO };
-        let mut order = order(plan, is_second && !plan.has_event_time());
-        if silence.is_zero() {
-            // Each part of the stories is a backlog of its own.
-            order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());
-        }
-        let schedule = Schedule { order, delay, silence, tail: tail + plan.output_delay() };
+    let trial = |plan: &Plan, is_second: bool, pace: (Duration, Duration), caches: &StartCaches| {
+        let (schedule, silence) = (schedule(plan, is_second, pace), pace.0);
         tracing::debug!(records = schedule.order.len(), ?silence, "serial run");
         let plan = Arc::new(with_one_member(plan, is_second, &schedule));
         let start = is_second.then_some(LATER);
@@ -187,9 +177,10 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         let second = LazyCell::new(|| trial(plan, true, (silence.mul_f64(1.3), tail), &caches));
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
         let rerun = LazyCell::new(|| {
-            let schedule =
-                || Schedule { order: order(plan, false), delay: Duration::ZERO, silence, tail };
-            repeat(&first, |plan| run(&Arc::new(plan), 1, schedule(), None, caches.clone()))
+            let pace = (silence.mul_f64(1.3), tail);
+            repeat(&second, |varied| {
+                run(&Arc::new(varied), 2, schedule(plan, true, pace), Some(LATER), caches.clone())
+            })
         });
         let (mut all, mut inconclusive) = (Specs::new(), Vec::new());
         for name in names {
@@ -239,6 +230,18 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
     }
 }
 
+/// Returns the schedule of one run at one of the [`PACES`]. Without silence, it has a backlog.
+fn schedule(plan: &Plan, is_second: bool, (silence, tail): (Duration, Duration)) -> Schedule {
+    // A backlog follows a time without input, which shows what timers write by themselves.
+    let delay = if silence == Duration::ZERO { TAIL } else { Duration::ZERO };
+    let mut order = order(plan, is_second && !plan.has_event_time());
+    if silence.is_zero() {
+        // Each part of the stories is a backlog of its own.
+        order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());
+    }
+    Schedule { order, delay, silence, tail: tail + plan.output_delay() }
+}
+
 /// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.
 fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
     let (original, mut plan) = (plan, plan.clone());
@@ -264,20 +267,22 @@ fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
     plan
 }
 
-/// Repeats a run with other numbers in its input, and with a restart of each program soon after all its files have been written.
-fn repeat(first: &Trial, run: impl Fn(Plan) -> Trial) -> Rerun {
+/// Repeats a run with other numbers in its input, until each sample has been sent and each file has been written. The programs that
+/// write files are then restarted. It must not be a run that fills the start caches, since that has another timing.
+fn repeat(trial: &Trial, run: impl FnOnce(Plan) -> Trial) -> Rerun {
     /// The time for a checkpoint of each partition to be completed, and that for a program to start, to outlast its old session of 45 seconds, and to resume.
     const WRITES_WITHIN: Duration = Duration::from_secs(12);
     const RESTORES_WITHIN: Duration = Duration::from_secs(75);
     let read = |trial: &Trial| Recording::of(&trial.history, &trial.plan, |_| None);
-    let original = read(first);
+    let (original, mut plan) = (read(trial), Plan::clone(&trial.plan));
     let files = original.files();
-    let Some(last) = files.iter().map(|(_, at)| *at).max() else { return Rerun::default() };
+    let values = plan.producers.values().map(|own| own.samples.len());
+    let samples = values.chain(plan.callers.values().map(|own| own.samples.len())).sum();
+    let last = files.iter().map(|(_, at)| *at).fold(original.time_of_input(samples), Duration::max);
     let at = Span(last + WRITES_WITHIN);
     let machines = BTreeSet::from_iter(files.into_iter().map(|(machine, _)| machine));
-    let mut plan = Plan::clone(&first.plan);
-    (plan.run.end, plan.run.heal) = (End::At(at), false);
-    let control = plan.clone();
+    let end = if machines.is_empty() { at } else { Span(at.0 + RESTORES_WITHIN) };
+    (plan.run.end, plan.run.heal) = (End::At(end), false);
     for (index, machine) in machines.into_iter().enumerate() {
         let (id, victim) = (format!("restart-{index}"), Victim::Node(NodeRef::Name(machine)));
         plan.steps.extend(ChaosFault::Crash.steps(
@@ -287,18 +292,12 @@ fn repeat(first: &Trial, run: impl Fn(Plan) -> Trial) -> Rerun {
             Span::from_millis(1),
         ));
     }
-    plan.run.end = End::At(Span(at.0 + RESTORES_WITHIN));
     let values =
         plan.producers.values_mut().flat_map(|own| own.samples.iter_mut().chain([&mut own.value]));
     let bodies =
         plan.callers.values_mut().flat_map(|own| own.samples.iter_mut().chain(&mut own.body));
     values.chain(bodies).for_each(vary_numbers);
-    let again = read(&run(plan));
-    match Rerun::of(&original, &again, at.0) {
-        // The first run may have filled the start caches, and then had another timing.
-        rerun if !rerun.varied.is_empty() => Rerun::of(&read(&run(control)), &again, at.0),
-        rerun => rerun,
-    }
+    Rerun::of(&original, &read(&run(plan)), at.0)
 }
 
 /// Changes the last digit of each number that stands by itself, unlike one in a date, an id or a placeholder. The length stays the
