@@ -171,7 +171,7 @@ pub enum Delivery {
     NotJudged,
     /// Records go there after a fault, as to a dead-letter topic. They count as done if the contract permits that.
     Diverted,
-    /// The program writes it in order to read it back. It is judged through the other outputs.
+    /// The program writes it in order to read it back. Only the other outputs are compared.
     State,
 }
 

@@ -30,6 +30,8 @@ impl Field {
     pub const VALUE: &'static str = "value";
     /// The root of the headers of a record or a request.
     pub const HEADERS: &'static str = "headers";
+    /// The time to live that a program has given an entry.
+    pub const TTL: &'static str = "ttl";
     /// The members that stand for binary content: its hash, and each string in it.
     pub const BINARY: [&'static str; 2] = ["hash", "string"];
     /// In an [`EffectMatch`], the text of `{record}`, `{key}` or `{value}`. That of `{records}` is a list: `{record}[0]`.

@@ -232,16 +232,10 @@ fn propose_split<'r>(
         let own = Inconclusive { output: output.to_string(), is_disagreement };
         let is_final = matches!(obstacle, Obstacle::NotGenerated | Obstacle::Snapshots);
         inconclusive.extend((hint.is_none() && !is_final).then_some(own));
-        let why = match obstacle {
-            Obstacle::Disagreement(line) if hint.is_none() => {
-                disagreements.push(line);
-                continue;
-            }
-            Obstacle::Snapshots => "a timer keeps adding binary snapshots to it, which may hold more than a position in the input".into(),
-            Obstacle::NotGenerated => IS_NOT_GENERATED.into(),
-            Obstacle::Disagreement(why) | Obstacle::Other(why) => why,
-        };
-        contract.untested.insert(output.to_string(), why);
+        match obstacle {
+            Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
+            other => _ = contract.untested.insert(output.to_string(), other.reason()),
+        }
     }
     state.widen(&mut contract);
     matches.retain(|cause, _| !contract.by_final_value.contains(&contract.causes[*cause].output));

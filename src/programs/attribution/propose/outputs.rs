@@ -21,6 +21,8 @@ use crate::recording::Rerun;
 
 const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing, like a report of a timer. If they are work, put {uuid} or {id} into a field of the records that reaches it";
 pub(super) const IS_NOT_GENERATED: &str = "its input comes from a real program, and not every record causes the same outputs with an id of its own. Check this program alone, with samples";
+const HAS_SNAPSHOTS: &str =
+    "a timer keeps adding binary snapshots to it, which may hold more than a position in the input";
 const DEPENDS_ON_ORDER: &str = "records with different keys overwrite one entry, so no final value is the right one. Let the key of the records select the entry";
 
 /// Why a destination cannot be compared.
@@ -35,6 +37,15 @@ pub(super) enum Obstacle {
 }
 
 impl Obstacle {
+    /// Returns why the destination is not tested.
+    pub fn reason(self) -> String {
+        match self {
+            Obstacle::Snapshots => HAS_SNAPSHOTS.into(),
+            Obstacle::NotGenerated => IS_NOT_GENERATED.into(),
+            Obstacle::Disagreement(why) | Obstacle::Other(why) => why,
+        }
+    }
+
     /// True if it only says that the writes are irregular, and nothing about work that they may lose.
     pub fn is_of_timing(&self) -> bool {
         match self {
@@ -426,8 +437,9 @@ impl Runs<'_> {
                 }),
             };
             // A serial key or the number of a file depends on restarts and on batches, even if both runs agree on it.
-            let is_chosen =
-                output.item.incidental.contains(name) && !name.starts_with(Field::HEADERS);
+            let is_chosen = output.item.incidental.contains(name)
+                && !name.starts_with(Field::HEADERS)
+                && name != Field::TTL;
             let input = || self.runs[0].ledger.inputs[output.work].slots().values();
             let is_copied = |word: &str| {
                 input().any(|own| is_unmistakable(own) && !is_time(own) && word.contains(own))
@@ -707,8 +719,9 @@ fn is_periodic(run: &SerialRun, name: &str, is_work: bool) -> bool {
     let follows_input = busy
         .iter()
         .flat_map(Fields::keys)
-        .any(|name| is_constant(quiet, name) && !is_constant(busy, name));
-    !(follows_input || (is_work && masks::follows_input(&writes, [first, last + third, end])))
+        .any(|name| is_constant(quiet, name) && !is_constant(busy, name))
+        || (is_work && masks::follows_input(&writes, [first, last + third, end]));
+    !follows_input
         && !idle.contains(&0)
         && count(first, last) <= (idle[0].max(idle[1]) + 1) * (last - first) / third + idle[0]
 }

@@ -54,8 +54,6 @@ pub(super) struct Keyspace {
     /// The number in the key of each element of a list or a stream. It stays after a removal, which may be lost.
     numbers: BTreeMap<(Key, Item), u64>,
     last_number: u64,
-    /// The server's time at the latest write or reading, in milliseconds.
-    now: u64,
     /// The hashes of all versions of all entries. They tell a reverted entry from a write that was not reported.
     versions: BTreeSet<u64>,
     /// With the medium of the last write.
@@ -73,7 +71,6 @@ impl Keyspace {
             values: BTreeMap::new(),
             numbers: BTreeMap::new(),
             last_number: 0,
-            now: 0,
             versions: BTreeSet::new(),
             destinations: BTreeMap::new(),
             outputs: Vec::new(),
@@ -83,7 +80,6 @@ impl Keyspace {
     fn take(&mut self, key: &Key, now: u64) -> Value {
         let mut value = self.values.remove(key).unwrap_or_default();
         value.expire(now);
-        self.now = now;
         value
     }
 
@@ -144,7 +140,9 @@ impl Keyspace {
 
     /// Reports how a key differs from its copy, one entry for each writer and the rest for the last. True if it does.
     fn settle(&mut self, key: &Key, found: Value, now: u64, writers: &[&NodeName]) -> bool {
-        let edits = self.take(key, now).difference(&found);
+        let old = self.take(key, now);
+        let found = found.with_ttl_of(&old);
+        let edits = old.difference(&found);
         if found.kind == Kind::Other {
             self.report_key(
                 key,
@@ -183,6 +181,7 @@ impl Keyspace {
         let store = self.store.clone();
         for (key, found) in self.with_missing(reading.values) {
             let old = self.take(&key, reading.time);
+            let found = found.with_ttl_of(&old);
             for edit in old.difference(&found) {
                 if edit.action == Action::Remove {
                     self.emit(&key, &old, &edit, &store, Change::Lost);
@@ -240,11 +239,9 @@ impl Keyspace {
                 _ => format!(" '{}'", item.0.concat().escape_ascii()),
             };
         }
-        let seconds = value.expires.map(|expires| (expires.saturating_sub(self.now) + 500) / 1000);
         let decoder = self.add_key(key);
-        if let Some(seconds) = seconds {
-            // What remains of a TTL depends on timing, so a proposal masks it.
-            decoder.incidental(true).scalar("ttl", &seconds.to_string()).incidental(false);
+        if let Some(ttl) = value.expires.and(value.granted.as_ref()) {
+            decoder.incidental(true).scalar(Field::TTL, ttl).incidental(false);
         }
         let content = content(decoder, value, edit);
         let medium = if edit.has_ttl { Medium::Expiring } else { Medium::Store };

@@ -45,6 +45,8 @@ pub(super) struct Value {
     pub items: BTreeMap<Item, Bytes>,
     /// In milliseconds of the server's clock.
     pub expires: Option<u64>,
+    /// The TTL that a command has given it, as from [`ttl`]. Unlike what remains of that, it does not depend on timing.
+    pub granted: Option<String>,
 }
 
 /// A change of one entry.
@@ -71,6 +73,14 @@ pub(super) fn number<T: FromStr>(word: &[u8]) -> Option<T> {
 /// Returns the shortest text of a score. Redis prints 0.1 with 17 digits before version 7.2.
 pub(super) fn score(word: &[u8]) -> Option<Bytes> {
     number::<f64>(word).filter(|it| !it.is_nan()).map(|it| it.to_string().into())
+}
+
+/// Returns a TTL in seconds, or `until` and a Unix time. `unit` is the name of the command or of the option that has this argument.
+fn ttl(unit: &[u8], time: &[u8]) -> Option<String> {
+    let unit = unit.to_ascii_lowercase();
+    let time = number::<u64>(time).filter(|time| *time > 0)? as f64;
+    let seconds = if unit.starts_with(b"p") { time / 1e3 } else { time };
+    Some(if unit.ends_with(b"at") { format!("until {seconds}") } else { seconds.to_string() })
 }
 
 fn has_option(words: &[Bytes], names: &[&str]) -> bool {
@@ -114,6 +124,11 @@ impl Value {
         self.entries().map(|item| self.edit(item, action)).collect()
     }
 
+    /// Adds to a value that was read what only the model knows.
+    pub fn with_ttl_of(self, model: &Value) -> Value {
+        Value { granted: self.expires.and(model.granted.clone()), ..self }
+    }
+
     /// Returns the edits that lead to another value, with the removals first.
     pub fn difference(&self, new: &Value) -> Vec<Edit> {
         let has = |value: &Value, item| {
@@ -136,28 +151,48 @@ impl Value {
     /// Executes a command, with the arguments after its key. Returns `None`, and changes nothing, if it is not modelled.
     pub fn apply(&mut self, name: &str, arguments: &[Bytes]) -> Option<Vec<Edit>> {
         if !self.exists() {
-            self.expires = None;
+            (self.expires, self.granted) = (None, None);
         }
         match (name, arguments) {
             ("del" | "unlink" | "getdel", _) => Some(std::mem::take(self).edit_all(Action::Remove)),
-            ("expire" | "pexpire", [time]) if number::<u64>(time)? > 0 => {
-                let is_new = self.expires.replace(LATER).is_none();
+            ("expire" | "pexpire", [time]) => {
+                let granted = ttl(name.as_bytes(), time)?;
+                let is_other = self.granted.replace(granted.clone()) != Some(granted);
+                let is_new = self.expires.replace(LATER).is_none() || is_other;
                 Some(if is_new || self.kind.is_whole() {
                     self.edit_all(Action::Update)
                 } else {
                     Vec::new()
                 })
             }
+            // The time may have passed, so only a reading shows what is left.
+            ("expireat" | "pexpireat", [time]) => {
+                self.granted = Some(ttl(name.as_bytes(), time)?);
+                Some(if self.expires.is_some() {
+                    self.edit_all(Action::Update)
+                } else {
+                    Vec::new()
+                })
+            }
             ("setnx", _) if self.exists() => Some(Vec::new()),
-            ("setnx" | "getset" | "mset", [value]) => Some(self.set(value, None)),
-            ("setex" | "psetex", [time, value]) if number::<u64>(time)? > 0 => {
-                Some(self.set(value, Some(LATER)))
+            ("setnx" | "getset" | "mset", [value]) => Some(self.set(value, None, None)),
+            ("setex" | "psetex", [time, value]) => {
+                Some(self.set(value, Some(LATER), Some(ttl(name.as_bytes(), time)?)))
             }
             ("set", [value, options @ ..]) => {
                 let is_prevented = has_option(options, &[if self.exists() { "nx" } else { "xx" }]);
                 let kept = self.expires.filter(|_| has_option(options, &["keepttl"]));
-                let given = has_option(options, &["ex", "px", "exat", "pxat"]).then_some(LATER);
-                Some(if is_prevented { Vec::new() } else { self.set(value, given.or(kept)) })
+                let given = options
+                    .windows(2)
+                    .find(|pair| has_option(&pair[..1], &["ex", "px", "exat", "pxat"]));
+                let granted =
+                    given.map_or(kept.and(self.granted.clone()), |pair| ttl(&pair[0], &pair[1]));
+                let given = given.map(|_| LATER);
+                Some(if is_prevented {
+                    Vec::new()
+                } else {
+                    self.set(value, given.or(kept), granted)
+                })
             }
             ("incr", []) => self.of(Kind::String)?.add(&[], 1),
             ("decr", []) => self.of(Kind::String)?.add(&[], -1),
@@ -200,10 +235,10 @@ impl Value {
         (self.kind == kind).then_some(self)
     }
 
-    fn set(&mut self, value: &Bytes, expires: Option<u64>) -> Vec<Edit> {
+    fn set(&mut self, value: &Bytes, expires: Option<u64>, granted: Option<String>) -> Vec<Edit> {
         let mut edits =
             if self.kind.is_whole() { Vec::new() } else { self.edit_all(Action::Remove) };
-        *self = Value { expires, ..Value::default() };
+        *self = Value { expires, granted, ..Value::default() };
         edits.push(self.put(&[], value.clone()));
         edits
     }
