@@ -25,5 +25,5 @@ mod tests;
 
 pub use fold::{Attribution, Derived};
 pub use judge::{serial::SerialRun, spec::Spec};
-pub use propose::{Inconclusive, PlantedIds, Proposal, hint, looks_like_work, propose};
-pub use recording::{FinalLogs, Observation, Recording, Rerun};
+pub use propose::{Inconclusive, PlantedIds, Proposal, Rerun, hint, looks_like_work, propose};
+pub use recording::{FinalLogs, Observation, Recording};

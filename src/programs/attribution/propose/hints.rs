@@ -17,7 +17,6 @@ use crate::judge::{
     serial::SerialRun,
     template::words,
 };
-use crate::recording::embedded_database;
 
 pub(super) const LOOKUP: &str = "a lookup";
 pub(super) const LOG: &str = "a log";
@@ -196,6 +195,11 @@ pub(super) fn is_file(run: &SerialRun, name: &str) -> bool {
 /// True for a file whose content cannot be compared.
 pub(super) fn is_opaque(run: &SerialRun, name: &str) -> bool {
     is_file(run, name) && run.unreadable(name).is_some()
+}
+
+/// Returns the path of the file that has this table, if it is one of an embedded database.
+pub(super) fn embedded_database(destination: &str) -> Option<&str> {
+    Some(destination.strip_prefix("table ")?.split_once(" in ")?.1)
 }
 
 /// True for a table to which a timer keeps adding rows with binary content, and with nothing else that could be

@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     hints::{has_time, is_binary},
-    outputs::Runs,
     templates::Example,
 };
 use crate::judge::{
@@ -27,9 +26,14 @@ const ID_DIGITS: usize = 13;
 /// A field, and the position of a word in it.
 type Place<'f> = (&'f str, usize);
 
-/// Returns the fields in which records change a masked value. `examples` are in the order of their writes.
-pub(super) fn hiding_work(runs: &Runs<'_>, examples: &[Example<'_>]) -> BTreeSet<String> {
-    let run = &runs.runs[0];
+/// Returns the fields in which records change a masked value. `is_varied` is true for a word that other numbers in the records
+/// change. It and `backlog` may cost a further run.
+pub(super) fn hiding_work<'r>(
+    run: &SerialRun,
+    examples: &[Example<'_>],
+    backlog: impl Fn() -> &'r SerialRun,
+    is_varied: impl Fn(Place<'_>) -> bool,
+) -> BTreeSet<String> {
     let mut all: BTreeMap<Place<'_>, Vec<_>> = BTreeMap::new();
     for example in examples {
         let own = example.masked.iter().filter(|(name, marks)| {
@@ -51,12 +55,12 @@ pub(super) fn hiding_work(runs: &Runs<'_>, examples: &[Example<'_>]) -> BTreeSet
             let write = example.observed.write;
             write.next.is_none()
                 && may_be_total(run, write, place)
-                && !is_counted_by_timer((runs.backlog)(), write, place)
+                && !is_counted_by_timer(backlog(), write, place)
         };
         let may_count = is_plain && (is_binary(place.0) || numbers(run, series).is_some());
         (may_count && series.iter().any(is_changed))
             || (is_plain && is_running_sum(run, series))
-            || (runs.rerun)().has_varied_word(runs.name, place)
+            || is_varied(place)
     });
     all.into_keys().map(|(name, _)| name.to_owned()).collect()
 }

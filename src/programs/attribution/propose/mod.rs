@@ -13,6 +13,7 @@
 //! | `state` | the outputs that a program writes in order to read them back |
 //! | `splits` | the fields by which the records of another service may differ in kind |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
+//! | `rerun` | what other numbers in the records change, and what is read after a restart |
 //! | `masks` | the masked values that records change |
 //! | `templates` | generalises the outputs of a sample's records |
 //! | `variables` | the generated ids that several outputs share |
@@ -29,6 +30,7 @@ mod masks;
 mod merged;
 mod mirrors;
 mod outputs;
+mod rerun;
 mod splits;
 mod state;
 mod templates;
@@ -57,6 +59,7 @@ pub(crate) use self::{
 pub use self::{
     hints::{hint, looks_like_work},
     ids::PlantedIds,
+    rerun::Rerun,
 };
 use crate::judge::{
     declared::Declared,
@@ -65,7 +68,6 @@ use crate::judge::{
     spec::{Destination, SerialOutput, Spec},
     template::{Known, has_mask, read_value},
 };
-use crate::recording::Rerun;
 
 /// A proposed contract.
 pub struct Proposal {

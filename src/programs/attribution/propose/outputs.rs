@@ -8,6 +8,7 @@ use retrial_plan::{CausedOutput, ContractPlan};
 use super::{
     hints::{LOG, LOOKUP, has_snapshots, is_own_header},
     masks::{self, has_only_timers, hiding_work, still_changing},
+    rerun::Rerun,
     templates::{Example, templates},
 };
 use crate::judge::{
@@ -17,7 +18,6 @@ use crate::judge::{
     serial::{Class, Observed, SerialRun},
     template::{Fields, Known, MASKED, generalise, is_null, map_words, read, skeleton, words},
 };
-use crate::recording::Rerun;
 
 const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing, like a report of a timer. If they are work, put {uuid} or {id} into a field of the records that reaches it";
 pub(super) const IS_NOT_GENERATED: &str = "its input comes from a real program, and not every record causes the same outputs with an id of its own. Check this program alone, with samples";
@@ -142,7 +142,8 @@ impl Runs<'_> {
             return Err(DEPENDS_ON_ORDER.into());
         }
         if self.hint.is_none() && !self.is_printed {
-            proposed.hidden = hiding_work(self, &examples);
+            let is_varied = |place: (&str, usize)| (self.rerun)().has_varied_word(self.name, place);
+            proposed.hidden = hiding_work(&self.runs[0], &examples, self.backlog, is_varied);
         }
         proposed.causes = templates(self.name, &self.runs[0], examples);
         let is_irregular = |cause: &CausedOutput| cause.sample.is_none() || cause.times == Some(0);

@@ -15,10 +15,11 @@ use retrial_history::{Field, ProgramEvent};
 use retrial_plan::{ContractPlan, Plan, matches_pattern};
 
 use super::hints::{
-    has_ids, has_only_offsets, has_snapshots, is_changelog, is_file, is_opaque, of_destination,
+    embedded_database, has_ids, has_only_offsets, has_snapshots, is_changelog, is_file, is_opaque,
+    of_destination,
 };
+use super::rerun::Rerun;
 use crate::judge::{ledger::Write, serial::SerialRun, spec::Spec, template::SERIAL};
-use crate::recording::{Rerun, embedded_database};
 
 /// Finds the state of one program.
 pub(super) struct State<'r> {

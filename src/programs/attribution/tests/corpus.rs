@@ -8,7 +8,7 @@ use retrial_plan::Guarantee;
 use serde::Deserialize;
 
 use super::*;
-use crate::recording::{Fact, Rerun};
+use crate::{Rerun, recording::Fact};
 
 #[derive(Deserialize)]
 pub(super) struct Recorded {

@@ -20,7 +20,8 @@ pub(crate) fn of_unfenced(
     }
 }
 
-/// Like [`of_unfenced`], where the fence is the previous batch of the producer. `late` is the event of an append.
+/// Returns the exemption of a leader that has appended a batch at the event `late`, although the previous batch of its producer
+/// should have fenced it.
 pub fn of_unfenced_append(
     model: &Model<'_>,
     partition: &TopicPartition,
