@@ -83,6 +83,15 @@ fn what_a_timer_counts_is_no_total() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_wrong_total_is_no_stall_of_a_program_that_never_commits() {
+    let report = check("stores_offsets", 1, "--only=error --env=BUG=yes");
+    assert_has(&report, &["✗ billing loses work", "nothing shows whether billing/1 has stopped"]);
+    assert!(!report.contains("✗ billing stalls"), "{report}");
+    assert_has(&check("stores_offsets", 1, "--only=error --env=HANGS=yes"), &["✗ billing stalls"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_ledger_is_work_although_the_program_reads_it_back() {
     let report = check("keeps_ledger", 1, "--only=error --fail-fast --env=BUG=yes");
     assert_has(&report, &["✗ billing loses work", "file ledger.jsonl: lost"]);

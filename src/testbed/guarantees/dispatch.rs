@@ -39,6 +39,7 @@ pub fn check<'a>(
             model.uncertainty(of, Uncertainty::Positions)
         }
         Guarantee::WritesAccepted => model.uncertainty(of, Uncertainty::Drops),
+        Guarantee::KeepsWorking => model.uncertainty(of, Uncertainty::Progress),
         _ => None,
     };
     let check = function

@@ -188,7 +188,8 @@ pub(crate) fn group_settles<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'
 /// *Examines* the programs whenever a step waits for `quiescent`. One has stopped working if, after `run.idle-timeout` without
 /// a fault and without progress, it keeps exiting with an error, or runs and is not in its group, or has not gone on with one
 /// of its partitions, or is a producer that has not exited. With `run.paced`, a producer need not exit, and a program
-/// must not refuse all requests of a caller for that long.
+/// must not refuse all requests of a caller for that long. The verdict is unknown if the only sign is a total that lacks some
+/// work, and the group commits no offsets.
 ///
 /// *Does not check* a program that has exited without an error, or one with a thread that sleeps for longer than that timeout.
 pub(crate) fn keeps_working<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {

@@ -29,6 +29,8 @@ pub enum Uncertainty {
     Drops,
     /// Whether an effect is the second of a request, under an id that no response gave.
     Repeats,
+    /// Whether the program has stopped working, or has done its work wrongly.
+    Progress,
 }
 
 /// An action of the application that uses a client.

@@ -521,8 +521,8 @@ impl Waiting<'_> {
         Some(format!("it holds {partition}@{offset}, which it has neither finished nor committed"))
     }
 
-    /// Returns an event for each real program that has stopped working. The idle timeout must have passed without a fault.
-    /// `is_short` is true if a total lacks some work.
+    /// Returns an event for each real program that has stopped working, or may have. The idle timeout must have passed without a
+    /// fault. `is_short` is true if a total lacks some work.
     pub(crate) fn hangs(
         &self,
         machines: &Machines,
@@ -551,12 +551,20 @@ impl Waiting<'_> {
                     let mut read = read.filter(|partition| account.is_work(partition));
                     let unread =
                         read.find(|it| account.partition_pending(it, &[node], log).is_some());
-                    let is_owed = is_short || !program.process.unfinished.is_empty();
-                    let held = account.uncommitted_by(group, node, true).filter(|_| is_owed);
-                    format!(
-                        "is running, and has not gone on with {}",
-                        unread.or(held.map(|it| it.1))?
-                    )
+                    let has_unfinished = !program.process.unfinished.is_empty();
+                    let held = account.uncommitted_by(group, node, true);
+                    let held = held.filter(|_| is_short || has_unfinished);
+                    let partition = unread.or(held.map(|(_, partition)| partition))?;
+                    // A total does not show which record it lacks. A missing commit does, but only if the group commits at all.
+                    if unread.is_none() && !has_unfinished && !account.has_committed(group) {
+                        let reason = format!(
+                            "a total lacks some work, and {group} commits no offsets, so nothing shows whether {node} has \
+                             stopped. Correct the total, or commit the offsets"
+                        );
+                        let (about, reason) = (Uncertainty::Progress, reason.into());
+                        return Some((node.clone(), ProgramEvent::Uncertain { about, reason }));
+                    }
+                    format!("is running, and has not gone on with {partition}")
                 }
             };
             Some((node.clone(), ProgramEvent::Hung { how: how.into() }))

@@ -220,6 +220,14 @@ impl Account {
         self.since_deletion(partition, commit)
     }
 
+    /// True if the group has ever committed an offset.
+    pub fn has_committed(&self, group: &str) -> bool {
+        let mut partitions = self.partitions.topics().values().flatten();
+        let timeline = self.groups.get(group);
+        timeline
+            .is_some_and(|own| partitions.any(|partition| own.last_committed(partition).is_some()))
+    }
+
     /// Returns an offset that an event set, or 0 if the partition was deleted since: a recreated one starts empty.
     fn since_deletion(&self, partition: &TopicPartition, set: Option<(EventId, Offset)>) -> Offset {
         let deleted = self.partitions.last_deletion(partition);
