@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     hints::{has_time, is_binary},
+    rerun::Rerun,
     templates::Example,
 };
 use crate::judge::{
@@ -26,13 +27,12 @@ const ID_DIGITS: usize = 13;
 /// A field, and the position of a word in it.
 type Place<'f> = (&'f str, usize);
 
-/// Returns the fields in which records change a masked value. `is_varied` is true for a word that other numbers in the records
-/// change. It and `backlog` may cost a further run.
+/// Returns the fields in which records change a masked value. `backlog` and `rerun` may each cost a further run.
 pub(super) fn hiding_work<'r>(
     run: &SerialRun,
     examples: &[Example<'_>],
     backlog: impl Fn() -> &'r SerialRun,
-    is_varied: impl Fn(Place<'_>) -> bool,
+    rerun: impl Fn() -> &'r Rerun,
 ) -> BTreeSet<String> {
     let mut all: BTreeMap<Place<'_>, Vec<_>> = BTreeMap::new();
     for example in examples {
@@ -60,7 +60,9 @@ pub(super) fn hiding_work<'r>(
         let may_count = is_plain && (is_binary(place.0) || numbers(run, series).is_some());
         (may_count && series.iter().any(is_changed))
             || (is_plain && is_running_sum(run, series))
-            || is_varied(place)
+            || series
+                .iter()
+                .any(|(own, _)| rerun().has_varied_word(&own.observed.write.output, place))
     });
     all.into_keys().map(|(name, _)| name.to_owned()).collect()
 }

@@ -142,8 +142,7 @@ impl Runs<'_> {
             return Err(DEPENDS_ON_ORDER.into());
         }
         if self.hint.is_none() && !self.is_printed {
-            let is_varied = |place: (&str, usize)| (self.rerun)().has_varied_word(self.name, place);
-            proposed.hidden = hiding_work(&self.runs[0], &examples, self.backlog, is_varied);
+            proposed.hidden = hiding_work(&self.runs[0], &examples, self.backlog, self.rerun);
         }
         proposed.causes = templates(self.name, &self.runs[0], examples);
         let is_irregular = |cause: &CausedOutput| cause.sample.is_none() || cause.times == Some(0);

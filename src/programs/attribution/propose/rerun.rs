@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use retrial_history::{Medium, Output, ProgramEvent};
+use retrial_history::{Content, Medium, Output, ProgramEvent};
 use serde::{Deserialize, Serialize};
 
 use super::hints::{embedded_database, hint};
@@ -67,6 +67,9 @@ pub struct Rerun {
     pub(super) varied_files: BTreeSet<Arc<str>>,
     /// By destination and field, the positions of the words that differ between writes at the same time. Lists have no indices.
     varied_words: BTreeMap<Arc<str>, BTreeMap<String, BTreeSet<usize>>>,
+    /// By destination, the keys of the entries that got the same writes. Another entry may have varied in the same field.
+    #[serde(default)]
+    equal_entries: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
 }
 
 impl Rerun {
@@ -91,6 +94,9 @@ impl Rerun {
             if is_on_disk(writes[0].1) && contents[0] != contents[1] {
                 rerun.varied_files.insert(Arc::clone(name));
             }
+            let [mut equal, other_entries] = [&writes[..], others].map(by_entry);
+            equal.retain(|key, own| other_entries.get(key) == Some(own));
+            rerun.equal_entries.insert(Arc::clone(name), equal.into_keys().cloned().collect());
             // At another time, each timestamp would differ too.
             for ((_, one), (_, other)) in
                 writes.iter().zip(others).filter(|(one, other)| one.0 == other.0)
@@ -121,9 +127,23 @@ impl Rerun {
         self.varied(output, field).is_some()
     }
 
-    pub(super) fn has_varied_word(&self, output: &str, (field, position): (&str, usize)) -> bool {
-        self.varied(output, field).is_some_and(|positions| positions.contains(&position))
+    /// True if this word of a write of a serial run may depend on the numbers in the records.
+    pub(super) fn has_varied_word(&self, write: &Output, (field, position): (&str, usize)) -> bool {
+        let equal = self.equal_entries.get(&write.destination).zip(write.change.key());
+        !equal.is_some_and(|(equal, key)| equal.contains(key))
+            && self.varied(&write.destination, field).is_some_and(|all| all.contains(&position))
     }
+}
+
+/// Returns the contents that these writes give each entry, by its key.
+fn by_entry<'o>(writes: &[(u64, &'o Output)]) -> BTreeMap<&'o Arc<str>, Vec<&'o Content>> {
+    let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (_, output) in writes {
+        if let Some(key) = output.change.key() {
+            all.entry(key).or_default().push(&output.content);
+        }
+    }
+    all
 }
 
 fn is_on_disk(output: &Output) -> bool {
