@@ -50,16 +50,21 @@ pub(super) fn hiding_work<'r>(
         }
     }
     all.retain(|&place, series| {
-        let is_plain = !series.iter().any(|(_, word)| has_time(word));
+        // Entries may keep different things in one field, so a time or an id in one says nothing about another.
+        let mut entries: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for &(example, word) in series.iter().filter(|(_, word)| !has_time(word)) {
+            let key = example.observed.write.output.change.key();
+            entries.entry(key).or_default().push((example, word));
+        }
         let is_changed = |(example, _): &(&Example<'_>, &str)| {
             let write = example.observed.write;
             write.next.is_none()
                 && may_be_total(run, write, place)
                 && !is_counted_by_timer(backlog(), write, place)
         };
-        let may_count = is_plain && (is_binary(place.0) || numbers(run, series).is_some());
-        (may_count && series.iter().any(is_changed))
-            || (is_plain && is_running_sum(run, series))
+        entries.retain(|_, own| is_binary(place.0) || numbers(run, own).is_some());
+        entries.values().flatten().any(is_changed)
+            || is_running_sum(run, &mut entries.into_values().flatten().collect::<Vec<_>>())
             || series
                 .iter()
                 .any(|(own, _)| rerun().has_varied_word(&own.observed.write.output, place))
@@ -68,12 +73,16 @@ pub(super) fn hiding_work<'r>(
 }
 
 /// True if a word of the entry with this last write has had several values, unless they look like measurements: fractions that
-/// stop changing with the input.
+/// stop changing with the input. A generated id may look like a number by chance, but most of its predecessors do not.
 fn may_be_total(run: &SerialRun, last: &Write, place: Place<'_>) -> bool {
-    let values = history(run, last).remove(&place).unwrap_or_default();
+    let mut values = history(run, last).remove(&place).unwrap_or_default();
+    values.retain(|(_, word)| !is_null(word));
+    let texts = || values.iter().filter_map(|(_, word)| Some(number(word)?.0));
+    let numbers = texts().filter(|text| Some(*text) == texts().next_back()).count();
     let is_fraction =
         |(_, word): &(u64, &str)| number(word).is_some_and(|(_, value)| value.fract() != 0.0);
-    values.iter().filter(|(_, word)| !is_null(word)).count() > 1
+    values.len() > 1
+        && (is_binary(place.0) || 2 * numbers > values.len())
         && (!values.iter().all(is_fraction) || still_changing(run, last).contains(&place))
 }
 
