@@ -87,6 +87,7 @@ fn a_wrong_total_is_no_stall_of_a_program_that_never_commits() {
     let report = check("stores_offsets", 1, "--only=error --env=BUG=yes");
     assert_has(&report, &["✗ billing loses work", "nothing shows whether billing/1 has stopped"]);
     assert!(!report.contains("✗ billing stalls"), "{report}");
+    assert_has(&report, &["? billing does not stall"]);
     assert_has(&check("stores_offsets", 1, "--only=error --env=HANGS=yes"), &["✗ billing stalls"]);
 }
 

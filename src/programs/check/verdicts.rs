@@ -125,7 +125,9 @@ impl<'t> RoundVerdicts<'_, 't> {
                 claim.symptom == blocked.unwrap_or(Stall)
             }
             RepeatedInput => self.tolerated == Some(RepeatedInput),
-            Hang => claim.is_required && blocked.is_none(),
+            Hang => {
+                claim.is_required && blocked.is_none() && self.possible_stall(&claim.of).is_none()
+            }
             // Only further input makes a program repeat a commit that a fault has made fail.
             Uncommitted => {
                 blocked.is_none()
@@ -194,7 +196,17 @@ impl<'t> RoundVerdicts<'_, 't> {
     fn basis(&self, claim: &Claim, own: &'t ExpectationResult) -> &'t ExpectationResult {
         let is_stall = matches!(claim.symptom, Stall | Blocked | BlockedByNull);
         let work = self.result(Loss, &claim.of).filter(|_| is_stall);
-        work.filter(|work| work.met || !violations(own).is_empty()).unwrap_or(own)
+        let work = work.filter(|work| work.met || !violations(own).is_empty());
+        work.map_or(own, |work| self.possible_stall(&claim.of).unwrap_or(work))
+    }
+
+    /// Returns the verdict on `keeps-working`, if a group has lag and missing work, and it is unknown whether it has stopped.
+    fn possible_stall(&self, of: &str) -> Option<&'t ExpectationResult> {
+        self.result(Hang, of).filter(|working| {
+            matches!(working.verdict, Some(Verdict::Unknown { is_open: true, .. }))
+                && self.is_violated(Stall, of)
+                && self.is_violated(Loss, of)
+        })
     }
 
     /// Returns what a verdict says about a round that has none of its violations and questions.
@@ -291,6 +303,7 @@ impl<'t> RoundVerdicts<'_, 't> {
         };
         let mut groups = model.history.setup.with_additional(of);
         self.blocked().is_some()
+            || self.is_violated(Hang, of)
             || groups
                 .any(|group| !model.group(group).offset_writes.is_empty() || has_stopped(group))
     }
