@@ -9,13 +9,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::civil::DateTime;
+
 use super::{
     hints::{has_time, is_binary},
     rerun::Rerun,
     templates::Example,
 };
 use crate::judge::{
-    ids::has_digit,
+    ids::{has_digit, is_time},
     ledger::Write,
     serial::SerialRun,
     template::{Fields, MASKED, increment, is_null, words},
@@ -63,7 +65,14 @@ pub(super) fn hiding_work<'r>(
                 && !is_counted_by_timer(backlog(), write, place)
         };
         entries.retain(|_, own| is_binary(place.0) || numbers(run, own).is_some());
+        let is_extended = |(example, word): &(&Example<'_>, &str)| {
+            let write = example.observed.write;
+            write.next.is_none()
+                && seconds(word).is_some()
+                && accumulates(&history(run, write).remove(&place).unwrap_or_default(), seconds)
+        };
         entries.values().flatten().any(is_changed)
+            || series.iter().any(is_extended)
             || is_running_sum(run, &mut entries.into_values().flatten().collect::<Vec<_>>())
             || series
                 .iter()
@@ -72,8 +81,9 @@ pub(super) fn hiding_work<'r>(
     all.into_keys().map(|(name, _)| name.to_owned()).collect()
 }
 
-/// True if a word of the entry with this last write has had several values, unless they look like measurements: fractions that
-/// stop changing with the input. A generated id may look like a number by chance, but most of its predecessors do not.
+/// True if a word of the entry with this last write has had several values, unless they look like measurements: fractions that do
+/// not add up, and stop changing with the input. A generated id may look like a number by chance, but most of its predecessors do
+/// not.
 fn may_be_total(run: &SerialRun, last: &Write, place: Place<'_>) -> bool {
     let mut values = history(run, last).remove(&place).unwrap_or_default();
     values.retain(|(_, word)| !is_null(word));
@@ -83,7 +93,31 @@ fn may_be_total(run: &SerialRun, last: &Write, place: Place<'_>) -> bool {
         |(_, word): &(u64, &str)| number(word).is_some_and(|(_, value)| value.fract() != 0.0);
     values.len() > 1
         && (is_binary(place.0) || 2 * numbers > values.len())
-        && (!values.iter().all(is_fraction) || still_changing(run, last).contains(&place))
+        && (!values.iter().all(is_fraction)
+            || accumulates(&values, |word| Some(number(word)?.1))
+            || still_changing(run, last).contains(&place))
+}
+
+/// True if the [`changes`] of a word add up to two of its largest steps, and differ from the elapsed seconds by more than one step.
+/// A measurement stays within about one step of its first value, and a time or an uptime within one step of the clock.
+fn accumulates(changes: &[(u64, &str)], parse: impl Fn(&str) -> Option<f64>) -> bool {
+    let parsed = changes.iter().filter_map(|(at, word)| Some((*at as f64 / 1e9, parse(word)?)));
+    let values = Vec::from_iter(parsed);
+    let [(since, first), .., (until, last)] = values[..] else { return false };
+    let largest = values.windows(2).map(|pair| (pair[1].1 - pair[0].1).abs()).fold(0.0, f64::max);
+    // Two equal steps may add up to a little less after rounding.
+    (last - first).abs() > 1.99 * largest && (last - first - (until - since)).abs() > largest
+}
+
+/// Returns the seconds since 1970 of a date, or of a Unix time in any unit.
+fn seconds(word: &str) -> Option<f64> {
+    if let Ok(date) = word.trim_end_matches('Z').parse::<DateTime>()
+        && word.contains('-')
+    {
+        return Some(date.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0)).as_secs_f64());
+    }
+    let digits = word.split('.').next().filter(|whole| is_time(whole))?.len();
+    Some(word.parse::<f64>().ok()? / 10f64.powi(digits as i32 - 10))
 }
 
 /// Returns the places of an entry to which a timer keeps giving new values. They get at least two after the last input, and the run
