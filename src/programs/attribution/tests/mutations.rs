@@ -149,6 +149,17 @@ impl Target<'_> {
             })
     }
 
+    /// True if the contract says that its value depends on earlier records.
+    fn has_total(&self) -> bool {
+        let fields = self.output.content.fields.iter();
+        let mut patterns = fields.flat_map(|field| {
+            self.patterns(field).into_iter().map(|pattern| (&field.name, pattern))
+        });
+        patterns.any(|(name, pattern)| {
+            pattern.contains("{+") || (name.starts_with(Field::VALUE) && pattern == "{serial}")
+        })
+    }
+
     /// Returns the patterns that the contract has for a field.
     fn patterns(&self, field: &Field) -> Vec<&String> {
         let name = &*self.output.destination;
@@ -221,6 +232,8 @@ impl Target<'_> {
         let is_dead_letter = self.permitted.is_some_and(|own| own.when == Occasion::BadRecord);
         match mutation {
             Drop | Repeat if self.is_optional() => return None,
+            // Work that is done again generates another id, so that is a duplicate.
+            Add if self.patterns(leaf).iter().any(|pattern| pattern.contains("{$")) => return None,
             // It may quote its record within a text.
             ChangePunctuation if is_dead_letter => return None,
             // Without it, the entry ends as it does anyway.
@@ -305,6 +318,11 @@ impl Target<'_> {
                 && theirs.value != leaf.value
                 && other.context(theirs) != self.context(leaf)
         })?;
+        // Either record may take the alternative that this value marks.
+        let mark = self.permitted.and_then(|permitted| permitted.content.get(&*leaf.name));
+        if mark.is_some_and(|mark| [&*leaf.value, &*theirs.value].contains(&&**mark)) {
+            return None;
+        }
         let changed = [(self, at, theirs), (other, to, leaf)].map(|(target, at, field)| {
             let mut output = target.output.clone();
             output.content.fields[at] = field.clone();
@@ -328,6 +346,8 @@ fn attempt(
         _ if permits_further && (mutation == Add || before.duplicate.is_some()) => return None,
         // One of two equal outputs may go.
         Drop if before.duplicate.is_some() || before.may_have_duplicate => return None,
+        // Repeated work may have raised either of two totals.
+        Exchange if before.duplicate.is_some() && target.has_total() => return None,
         Exchange => target.exchange(targets, choices)?,
         _ => vec![(target.at, target.mutate(mutation, choices)?)],
     };
