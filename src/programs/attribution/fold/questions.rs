@@ -17,6 +17,7 @@ use crate::{
         ledger::{Assumption, Origin, Write},
         spec::Destination,
     },
+    propose::looks_like_work,
     recording::FinalLogs,
 };
 
@@ -133,7 +134,10 @@ impl<'q> Questions<'q> {
         let Judge { spec, ledger, .. } = self.judge;
         self.assumed.iter().filter_map(|(write, Assumption { work, effect, how, answer })| {
             let is_dead_letter = ledger.is_waived(*work) && self.judge.is_dead_letter(write, *work);
-            if ledger.is_unspecified(*work) || is_dead_letter || spec.is_asked(*effect) {
+            // The proposed waiver is the question if the usual output is missing, and covers further logs and lookups.
+            let is_asked = spec.is_asked(*effect)
+                && (self.count(*work, *effect) == 0 || !looks_like_work(&write.output));
+            if ledger.is_unspecified(*work) || is_dead_letter || is_asked {
                 return None;
             }
             let is_whole = *effect == spec.alternative();

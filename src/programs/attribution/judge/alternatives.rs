@@ -34,7 +34,7 @@ pub(crate) fn has_content(
 }
 
 fn matches(
-    Alternative { content, .. }: &Alternative,
+    Alternative { content, instead_of, .. }: &Alternative,
     item: &Item,
     (record, slots): (&Content, &Slots),
     usual: &Fields,
@@ -70,9 +70,17 @@ fn matches(
             item.incidental.iter().any(|incidental| without_indices(incidental) == *name)
         }
     };
+    // Content that lists only how it differs from the usual output needs all the rest of that, except what the work
+    // would have generated.
+    let unlisted = usual.iter().filter(|(name, values)| {
+        content.is_empty() || (longest_match(content, name).is_none() && **values != [MASKED])
+    });
+    let mut unlisted = unlisted.map(|(name, _)| name);
+    let is_partial = content.is_empty()
+        || (instead_of.is_none() && unlisted.clone().any(|name| rest.contains_key(name)));
     has_listed
         && rest.iter().all(is_permitted)
-        && (!content.is_empty() || usual.keys().all(|name| rest.contains_key(name)))
+        && (!is_partial || unlisted.all(|name| rest.contains_key(name)))
 }
 
 /// Returns the rest of a name that is at or below a path.

@@ -488,9 +488,10 @@ impl Totals<'_> {
             {
                 return true;
             }
-            let Some((value, goal)) = number(actual, name)
-                .or(actual.get(*name).is_none().then_some(0.0))
-                .zip(number(goal, name))
+            // Only the excused records may have been the ones to create a number.
+            let is_uncreated = actual.get(*name).is_none() && shares().next().is_some();
+            let Some((value, goal)) =
+                number(actual, name).or(is_uncreated.then_some(0.0)).zip(number(goal, name))
             else {
                 // A list lacks the elements that those records add.
                 let added = shares().flat_map(|at| {

@@ -166,7 +166,7 @@ impl<'r> Remains<'r> {
             .is_some_and(|(group, _)| group != self.of && plan.has_contract(group))
     }
 
-    /// Returns the remaining writes, and the replaced ones at a destination that the serial run does not have.
+    /// Returns the remaining writes, and the replaced ones whose destination or content the serial run does not have.
     ///
     /// Others may have read such an entry before it was removed, unless it was on the program's own disk. A record that was only
     /// put aside for a retry is judged by what becomes of it.
@@ -176,7 +176,8 @@ impl<'r> Remains<'r> {
             write.next.is_some()
                 && write.store != write.output.by
                 && write.assumptions.is_empty()
-                && spec.setup.select(Some(&write.output.destination)).next().is_none()
+                && (spec.setup.select(Some(&write.output.destination)).next().is_none()
+                    || spec.is_unlisted(write, &ledger.ids))
         });
         self.writes().chain(replaced)
     }
