@@ -403,9 +403,7 @@ impl Runs<'_> {
         let mut marks = masked(&own.item.fields, other.map(|other| &other.item.fields));
         for (name, position) in still_changing(&self.runs[0], own.write) {
             if let Some(value) = marks.get_mut(name) {
-                *value = map_words(value, |at, word| {
-                    if at == position { MASKED } else { word }.to_owned()
-                });
+                *value = mask_words(value, |at| at == position);
             }
         }
         if let Some(other) = other {
@@ -432,9 +430,7 @@ impl Runs<'_> {
             let value = match words(&mark) {
                 marks if !marks.contains(&MASKED) || is_null(value) => value.clone(),
                 _ if skeleton(&mark) != skeleton(value) => MASKED.to_owned(),
-                marks => map_words(value, |at, word| {
-                    if marks[at] == MASKED { MASKED } else { word }.to_owned()
-                }),
+                marks => mask_words(value, |at| marks[at] == MASKED),
             };
             // A serial key or the number of a file depends on restarts and on batches, even if both runs agree on it.
             let is_chosen = output.item.incidental.contains(name)
@@ -669,6 +665,11 @@ fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
     })
 }
 
+/// Masks the words of a value at the selected positions.
+fn mask_words(value: &str, is_selected: impl Fn(usize) -> bool) -> String {
+    map_words(value, |at, word| if is_selected(at) { MASKED } else { word }.to_owned())
+}
+
 /// True if each entry is set without an id, both before the last input and long after it, and if all that changes in it goes on
 /// changing without input.
 fn is_repeated_by_timer(run: &SerialRun, name: &str) -> bool {
@@ -681,9 +682,7 @@ fn is_repeated_by_timer(run: &SerialRun, name: &str) -> bool {
             let rest = |write: &Write| {
                 let mut fields = own_fields(write);
                 for (name, value) in &mut fields {
-                    *value = map_words(value, |at, word| {
-                        if changing.contains(&(name, at)) { MASKED } else { word }.to_owned()
-                    });
+                    *value = mask_words(value, |at| changing.contains(&(name, at)));
                 }
                 fields
             };
