@@ -149,17 +149,6 @@ impl Target<'_> {
             })
     }
 
-    /// True if the contract says that its value depends on earlier records.
-    fn has_total(&self) -> bool {
-        let fields = self.output.content.fields.iter();
-        let mut patterns = fields.flat_map(|field| {
-            self.patterns(field).into_iter().map(|pattern| (&field.name, pattern))
-        });
-        patterns.any(|(name, pattern)| {
-            pattern.contains("{+") || (name.starts_with(Field::VALUE) && pattern == "{serial}")
-        })
-    }
-
     /// Returns the patterns that the contract has for a field.
     fn patterns(&self, field: &Field) -> Vec<&String> {
         let name = &*self.output.destination;
@@ -346,8 +335,6 @@ fn attempt(
         _ if permits_further && (mutation == Add || before.duplicate.is_some()) => return None,
         // One of two equal outputs may go.
         Drop if before.duplicate.is_some() || before.may_have_duplicate => return None,
-        // Repeated work may have raised either of two totals.
-        Exchange if before.duplicate.is_some() && target.has_total() => return None,
         Exchange => target.exchange(targets, choices)?,
         _ => vec![(target.at, target.mutate(mutation, choices)?)],
     };
