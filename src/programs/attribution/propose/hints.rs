@@ -152,7 +152,8 @@ fn of_file(path: &str) -> Option<&'static str> {
 }
 
 /// Returns the only output of a program whose other outputs look like logs, caches or offsets. That is a file or an expiring
-/// entry with the ids of records, or a stream with at most one line for each. If it has both, only a copy of the records shows which is the log.
+/// entry with the ids of records, or a stream with at most one line for each. If it has both, only a copy of the records shows
+/// which is the log.
 pub(super) fn only_output(run: &SerialRun) -> Option<&Arc<str>> {
     let (mut files, mut streams, mut seen) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let (mut is_repeated, mut has_copies, mut others) = (false, true, BTreeSet::new());

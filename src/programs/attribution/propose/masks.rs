@@ -23,8 +23,8 @@ use crate::judge::{
     template::{Fields, MASKED, increment, is_null, words},
 };
 
-/// The fewest digits of a number that is taken for a generated id. Those that are made from a clock have at least as many.
-const ID_DIGITS: usize = 13;
+/// The smallest number that is taken for a generated id. Those that are made from a clock are larger.
+const SMALLEST_ID: f64 = 1e12;
 
 /// A field, and the position of a word in it.
 type Place<'f> = (&'f str, usize);
@@ -54,26 +54,14 @@ pub(super) fn hiding_work<'r>(
     all.retain(|&place, series| {
         // Entries may keep different things in one field, so a time or an id in one says nothing about another.
         let mut entries: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for &(example, word) in series.iter().filter(|(_, word)| !has_time(word)) {
+        for &(example, word) in &*series {
             let key = example.observed.write.output.change.key();
             entries.entry(key).or_default().push((example, word));
         }
-        let is_changed = |(example, _): &(&Example<'_>, &str)| {
-            let write = example.observed.write;
-            write.next.is_none()
-                && may_be_total(run, write, place)
-                && !is_counted_by_timer(backlog(), write, place)
-        };
-        entries.retain(|_, own| is_binary(place.0) || numbers(run, own).is_some());
-        let is_extended = |(example, word): &(&Example<'_>, &str)| {
-            let write = example.observed.write;
-            write.next.is_none()
-                && seconds(word).is_some()
-                && accumulates(&history(run, write).remove(&place).unwrap_or_default(), seconds)
-        };
-        entries.values().flatten().any(is_changed)
-            || series.iter().any(is_extended)
-            || is_running_sum(run, &mut entries.into_values().flatten().collect::<Vec<_>>())
+        let is_changed = entries.values().any(|own| records_change(run, own, place, &backlog));
+        entries.retain(|_, own| numbers(run, own).is_some());
+        is_changed
+            || is_running_sum(run, &mut Vec::from_iter(entries.into_values().flatten()))
             || series
                 .iter()
                 .any(|(own, _)| rerun().has_varied_word(&own.observed.write.output, place))
@@ -81,21 +69,47 @@ pub(super) fn hiding_work<'r>(
     all.into_keys().map(|(name, _)| name.to_owned()).collect()
 }
 
-/// True if a word of the entry with this last write has had several values, unless they look like measurements: fractions that do
-/// not add up, and stop changing with the input. A generated id may look like a number by chance, but most of its predecessors do
-/// not.
-fn may_be_total(run: &SerialRun, last: &Write, place: Place<'_>) -> bool {
-    let mut values = history(run, last).remove(&place).unwrap_or_default();
-    values.retain(|(_, word)| !is_null(word));
-    let texts = || values.iter().filter_map(|(_, word)| Some(number(word)?.0));
-    let numbers = texts().filter(|text| Some(*text) == texts().next_back()).count();
-    let is_fraction =
-        |(_, word): &(u64, &str)| number(word).is_some_and(|(_, value)| value.fract() != 0.0);
-    values.len() > 1
-        && (is_binary(place.0) || 2 * numbers > values.len())
-        && (!values.iter().all(is_fraction)
-            || accumulates(&values, |word| Some(number(word)?.1))
-            || still_changing(run, last).contains(&place))
+/// True if a word of one entry has had several values, and nothing but the records explains that. Other explanations are the
+/// clock, a generated id, a record's position, the count of a timer, and a measurement: a fraction that does not add up, and stops
+/// changing with the input.
+fn records_change<'r>(
+    run: &SerialRun,
+    versions: &[(&Example<'_>, &str)],
+    place: Place<'_>,
+    backlog: impl Fn() -> &'r SerialRun,
+) -> bool {
+    let is_last = |(example, _): &&(&Example<'_>, &str)| example.observed.write.next.is_none();
+    versions.iter().filter(is_last).any(|&(example, word)| {
+        let last = example.observed.write;
+        let mut values = history(run, last).remove(&place).unwrap_or_default();
+        values.retain(|(_, word)| !is_null(word));
+        if has_time(word) {
+            return accumulates(&values, seconds);
+        }
+        let [earlier @ .., _] = &values[..] else { return false };
+        let other =
+            example.other.and_then(|other| words(other.get(place.0)?).get(place.1).copied());
+        let is_fraction =
+            |(_, word): &(u64, &str)| number(word).is_some_and(|(_, value)| value.fract() != 0.0);
+        let is_measured = values.iter().all(is_fraction)
+            && !accumulates(&values, |word| Some(number(word)?.1))
+            && !is_still_changing(run, &values);
+        !earlier.is_empty()
+            && (is_binary(place.0) || !is_generated(word, earlier, other.unwrap_or(word)))
+            && !is_measured
+            && !are_positions(run, versions)
+            && !is_counted_by_timer(backlog(), last, place)
+    })
+}
+
+/// True if the last value of a word is a generated id. That may look like a number by chance, but most of its `earlier` values and
+/// the `other` run's do not. A word without a digit may stand for a total that has not begun, such as `none`.
+fn is_generated(last: &str, earlier: &[(u64, &str)], other: &str) -> bool {
+    let Some((text, value)) = number(last) else { return true };
+    let earlier = earlier.iter().map(|(_, word)| *word).filter(|word| has_digit(word));
+    let (like, unlike): (Vec<_>, Vec<_>) =
+        earlier.chain([other]).partition(|word| number(word).is_some_and(|own| own.0 == text));
+    value.abs() >= SMALLEST_ID || unlike.len() > like.len()
 }
 
 /// True if the [`changes`] of a word add up to two of its largest steps, and differ from the elapsed seconds by more than one step.
@@ -120,18 +134,19 @@ fn seconds(word: &str) -> Option<f64> {
     Some(word.parse::<f64>().ok()? / 10f64.powi(digits as i32 - 10))
 }
 
-/// Returns the places of an entry to which a timer keeps giving new values. They get at least two after the last input, and the run
-/// ends before the next is overdue. Both serial runs may be equally long, so their final values do not show that.
+/// Returns the places of an entry to which a timer keeps giving new values. Both serial runs may be equally long, so their final
+/// values do not show that.
 pub(super) fn still_changing<'r>(run: &'r SerialRun, last: &'r Write) -> Vec<Place<'r>> {
-    let [_, last_input, end] = run.times;
     let mut all = history(run, last);
-    all.retain(|_, changes| match changes[..] {
-        [.., (before, _), (last, _)] => {
-            before > last_input && end - last <= (last - before) * 3 / 2
-        }
-        _ => false,
-    });
+    all.retain(|_, changes| is_still_changing(run, changes));
     all.into_keys().collect()
+}
+
+/// True if a word has at least two [`changes`] after the last input, and the run ends before the next is overdue.
+fn is_still_changing(run: &SerialRun, changes: &[(u64, &str)]) -> bool {
+    let [_, last_input, end] = run.times;
+    let [.., (before, _), (last, _)] = *changes else { return false };
+    before > last_input && end - last <= (last - before) * 3 / 2
 }
 
 /// Returns the [`changes`] of the entry with this last write.
@@ -211,20 +226,25 @@ fn is_running_sum(run: &SerialRun, series: &mut [(&Example<'_>, &str)]) -> bool 
     2 * shares.count() > values.len()
 }
 
-/// Returns the numbers in these words; `None` if they are generated ids, or the positions of their records.
+/// Returns the numbers in these words; `None` if they are times, generated ids, or the positions of their records.
 fn numbers(run: &SerialRun, series: &[(&Example<'_>, &str)]) -> Option<Vec<f64>> {
-    let parsed = series.iter().map(|(_, word)| number(word)).collect::<Option<Vec<_>>>()?;
-    let is_position = series.iter().zip(&parsed).all(|((example, _), (_, value))| {
+    let parsed = series.iter().map(|(_, word)| number(word).filter(|_| !has_time(word)));
+    let parsed = parsed.collect::<Option<Vec<_>>>()?;
+    let is_id =
+        parsed.iter().any(|(text, value)| *text != parsed[0].0 || value.abs() >= SMALLEST_ID);
+    (!is_id && !are_positions(run, series)).then(|| parsed.iter().map(|own| own.1).collect())
+}
+
+/// True if each word is the offset of its record, the next offset, or its partition.
+fn are_positions(run: &SerialRun, series: &[(&Example<'_>, &str)]) -> bool {
+    series.iter().all(|(example, word)| {
+        let value = number(word).map(|(_, value)| value);
         run.ledger.inputs[example.observed.work].receipts.iter().any(|receipt| {
             let (partition, offset) =
                 (receipt.delivery.partition.partition, receipt.delivery.offset.0);
-            [offset, offset + 1, partition.into()].iter().any(|own| *own as f64 == *value)
+            [offset, offset + 1, partition.into()].iter().any(|own| Some(*own as f64) == value)
         })
-    });
-    let is_id = parsed.iter().any(|(text, value)| {
-        *text != parsed[0].0 || value.abs() >= 10f64.powi(ID_DIGITS as i32 - 1)
-    });
-    (!is_position && !is_id).then(|| parsed.into_iter().map(|(_, value)| value).collect())
+    })
 }
 
 /// Returns the text around the only number in a word, such as a currency, and that number.

@@ -704,20 +704,19 @@ fn is_periodic(run: &SerialRun, name: &str, is_work: bool) -> bool {
         .writes_to(name)
         .filter(|write| run.ledger.named_in(&write.output.content).is_empty());
     let writes = Vec::from_iter(writes.map(|write| (write.at, own_fields(write))));
-    let (times, contents): (Vec<u64>, Vec<_>) = writes.iter().cloned().unzip();
-    let count =
-        |from: u64, to: u64| times.iter().filter(|at| (from..to).contains(at)).count() as u64;
+    let since = |from: u64| &writes[writes.partition_point(|(at, _)| *at < from)..];
+    let count = |from: u64, to: u64| since(from).len().saturating_sub(since(to).len()) as u64;
     // The first third of the idle time may still have work, and a delayed flush is in only one of the others.
     let third = (end - last) / 3;
     let idle = [count(last + third, end - third), count(end - third, end)];
-    let [busy, quiet] =
-        [first, last + third].map(|from| &contents[times.partition_point(|at| *at < from)..]);
-    let is_constant =
-        |all: &[Fields], name| all.iter().all(|fields| fields.get(name) == all[0].get(name));
+    let [busy, quiet] = [first, last + third].map(since);
+    let is_constant = |all: &[(u64, Fields)], name| {
+        all.iter().all(|(_, fields)| fields.get(name) == all[0].1.get(name))
+    };
     // An empty batch lacks the fields of a full one.
     let follows_input = busy
         .iter()
-        .flat_map(Fields::keys)
+        .flat_map(|(_, fields)| fields.keys())
         .any(|name| is_constant(quiet, name) && !is_constant(busy, name))
         || (is_work && masks::follows_input(&writes, [first, last + third, end]));
     !follows_input
