@@ -23,7 +23,7 @@ mod recording;
 #[cfg(test)]
 mod tests;
 
-pub use fold::{Attribution, Derived};
+pub use fold::{Attribution, Awaited, Derived};
 pub use judge::{serial::SerialRun, spec::Spec};
 pub use propose::{Inconclusive, PlantedIds, Proposal, Rerun, hint, looks_like_work, propose};
 pub use recording::{FinalLogs, Observation, Recording};

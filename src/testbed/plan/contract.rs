@@ -122,7 +122,7 @@ pub struct CausedOutput {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
     /// All of its fields. {value.id} is that field of the record. {*} is a masked value or word, such as a time: anything
-    /// but null. {$payment} is a generated id, which must be the same wherever the outputs of one record have it.
+    /// but null. {$payment} is a generated id or a sequence number: the same in all outputs of one record, and in no other's.
     /// {any:paid:free} is one of those words. {serial} depends on the record, and must be as in the serial run. So must
     /// {+25}, a number that each record increases by 25, and any header of a request that is not listed. In a name, *
     /// stands for any text. A list whose elements are named without their indices is a batch: each is an output of its own.

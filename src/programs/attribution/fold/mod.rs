@@ -11,5 +11,6 @@ mod subject;
 mod trial;
 mod turns;
 
+pub use review::Awaited;
 pub use subject::Derived;
 pub use trial::Attribution;

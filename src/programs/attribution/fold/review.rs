@@ -14,11 +14,20 @@ use crate::{
         spec::Destination,
         totals::{Excuse, Finding, Sent, Totals},
         unexpected::Remains,
-        variables::dangling,
+        variables,
     },
     propose,
     recording::FinalLogs,
 };
+
+/// What a trial should wait for, although no checker does. The last takes longest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Awaited {
+    /// An output of a complete input, whose waiver is proposed.
+    Asked,
+    /// The removal of an entry, such as a row of an outbox. A sweeper may yet send what that has.
+    Removal,
+}
 
 impl Subject {
     /// Returns how the totals of the required destinations, or of the others, differ from the serial run.
@@ -41,20 +50,21 @@ impl Subject {
         all.collect()
     }
 
-    /// True if a complete input lacks an output whose waiver is proposed, or an entry its removal.
-    pub(super) fn lacks_asked(&self, logs: &FinalLogs) -> bool {
+    /// Returns what is missing so far, although no checker waits for it.
+    pub(super) fn awaited(&self, logs: &FinalLogs) -> Option<Awaited> {
         let mut left = self.ledger.writes.iter().filter(|write| write.next.is_none());
         if left.any(|write| self.spec.must_remove(write) && propose::looks_like_work(&write.output))
         {
-            return true;
+            return Some(Awaited::Removal);
         } else if self.spec.required().count() == self.spec.destinations.len() {
-            return false;
+            return None;
         }
         let judge = &self.judge();
         let questions = Questions::new(judge, &self.name, logs);
         let mut all =
             (0..self.ledger.inputs.len()).rev().flat_map(|work| questions.of_waivers(work));
         all.any(|(_, question)| question.about == Some(Deviation::Shortfall))
+            .then_some(Awaited::Asked)
     }
 
     /// Reports the totals that differ, and the questions.
@@ -73,7 +83,7 @@ impl Subject {
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
         let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
         for (destination, Finding { deviation, what, write, unless }) in
-            findings.into_iter().flatten()
+            findings.into_iter().flatten().chain(variables::check(&remains))
         {
             let output = destination.name.clone();
             tracing::debug!(
@@ -108,13 +118,6 @@ impl Subject {
                         .push((write, Question { of, about, outputs: vec![output], what, answer }));
                 }
             }
-        }
-        for (write, what) in dangling(&remains) {
-            let (output, how) = (write.output.destination.clone(), Deviation::Unexpected);
-            events.push((
-                Some(write.event),
-                ProgramEvent::Deviated { output, how, what: what.into() },
-            ));
         }
         let has_deviated = !events.is_empty();
         let questions = questions

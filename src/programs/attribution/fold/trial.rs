@@ -10,7 +10,10 @@ use retrial_history::{Change, Delivery, Deviation, RecordId, Source};
 use retrial_plan::Plan;
 use rustc_hash::FxHashMap as HashMap;
 
-use super::subject::{Derived, Role, Subject};
+use super::{
+    review::Awaited,
+    subject::{Derived, Role, Subject},
+};
 use crate::{
     judge::{declared::Declared, ledger::Origin, spec::Spec},
     propose::PlantedIds,
@@ -150,9 +153,9 @@ impl Attribution {
             .collect()
     }
 
-    /// True if an output whose waiver is proposed is missing so far, or the removal of an entry. No checker waits for it.
-    pub fn lacks_asked(&self, logs: &FinalLogs) -> bool {
-        self.subjects.iter().any(|subject| subject.lacks_asked(logs))
+    /// Returns what is missing so far, although no checker waits for it.
+    pub fn awaited(&self, logs: &FinalLogs) -> Option<Awaited> {
+        self.subjects.iter().filter_map(|subject| subject.awaited(logs)).max()
     }
 
     /// Returns what follows once all inputs and outputs are known.

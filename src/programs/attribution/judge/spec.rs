@@ -938,7 +938,8 @@ impl Destination {
 
     fn standing(&self) -> Standing {
         let fields = self.templates.iter().flat_map(|cause| &cause.content);
-        let masked = fields.filter(|(_, pattern)| template::has_mask(pattern));
+        let masked =
+            fields.filter(|(_, pattern)| template::has_mask(pattern) || pattern.contains("{$"));
         let masked = masked.map(|(name, pattern)| match template::words(pattern).len() {
             1 => name.clone(),
             _ => format!("a part of {name}"),

@@ -153,7 +153,7 @@ pub(crate) fn read_value(
 }
 
 /// Returns the name of the variable in a pattern such as `pay_{$id}`, and its value in a word.
-pub(crate) fn bind<'t>(pattern: &'t str, word: &'t str) -> Option<(&'t str, &'t str)> {
+pub(crate) fn bind<'p, 'w>(pattern: &'p str, word: &'w str) -> Option<(&'p str, &'w str)> {
     let (head, rest) = pattern.split_once("{$")?;
     let (variable, tail) = rest.split_once('}')?;
     Some((variable, word.strip_prefix(head)?.strip_suffix(tail)?))

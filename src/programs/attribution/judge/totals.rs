@@ -52,11 +52,15 @@ pub(crate) enum Excuse {
 }
 
 impl Finding {
-    fn new(deviation: Option<Deviation>, what: impl Into<String>, write: Option<EventId>) -> Self {
+    pub fn new(
+        deviation: Option<Deviation>,
+        what: impl Into<String>,
+        write: Option<EventId>,
+    ) -> Self {
         Finding { deviation, what: what.into(), write, unless: None }
     }
 
-    fn unless_masked(self, fields: Vec<String>) -> Self {
+    pub fn unless_masked(self, fields: Vec<String>) -> Self {
         Finding { unless: (!fields.is_empty()).then_some(Excuse::Mask(fields)), ..self }
     }
 
@@ -597,7 +601,16 @@ impl Totals<'_> {
         let (redeliveries, excess) = (redeliveries.sum::<usize>(), increment(goal, value));
         let aborted =
             ledger.writes_to(&destination.name).filter(|write| write.copies(self.logs) == 0);
-        let times = redeliveries + found.len().saturating_sub(entry.len()) + aborted.count();
+        // A write under the name of another entry, such as another account, has added nothing to this one.
+        let is_name = |field: &&String| {
+            let mut values = entry.iter().filter_map(|(_, value)| value.as_ref());
+            values.all(|value| value.get(*field) == actual.get(*field))
+        };
+        let is_own = |value: &Fields| {
+            !actual.keys().filter(is_name).any(|field| value.get(field) != actual.get(field))
+        };
+        let writes = found.iter().filter(|(_, value)| value.is_none_or(is_own)).count();
+        let times = redeliveries + writes.saturating_sub(entry.len()) + aborted.count();
         let shares = BTreeSet::from_iter((0..entry.len()).map(|at| share(entry, at, name)));
         let largest = shares.iter().map(|share| share.unsigned_abs()).max()?;
         if excess.unsigned_abs()

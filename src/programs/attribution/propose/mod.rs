@@ -16,7 +16,7 @@
 //! | `rerun` | what other numbers in the records change, and what is read after a restart |
 //! | `masks` | the masked values that records change |
 //! | `templates` | generalises the outputs of a sample's records |
-//! | `variables` | the generated ids that several outputs share |
+//! | `variables` | the generated ids |
 //! | `intermediate` | the values that entries pass through |
 //! | `background` | the writes at the start, and those of a timer |
 //! | `mirrors` | the hosts among which a program chooses |
@@ -118,7 +118,6 @@ pub fn propose(
         proposal.contract.untested.values().filter(|why| *why == IS_NOT_GENERATED).count()
     };
     let rerun = LazyCell::new(rerun);
-    let rerun = || &*rerun;
     let mut best = propose_split(plan, name, planted, IndexMap::new(), runs, &backlog, &rerun);
     for (topic, field) in splits::candidates(runs) {
         if irregular(&best) > 0 {
@@ -141,14 +140,14 @@ pub fn propose(
 }
 
 /// Like [`propose`], with this [`ContractPlan::split`].
-fn propose_split<'r>(
+fn propose_split(
     plan: &Plan,
     name: &str,
     planted: &PlantedIds,
     split: IndexMap<String, String>,
     runs: &mut [SerialRun; 2],
     backlog: &dyn Fn() -> SerialRun,
-    rerun: &dyn Fn() -> &'r Rerun,
+    rerun: &LazyCell<Rerun, impl FnOnce() -> Rerun>,
 ) -> Proposal {
     let given = plan.contract.get(name).cloned().unwrap_or_default();
     let mut contract = ContractPlan { split, ..given.without_proposal() };
@@ -168,7 +167,7 @@ fn propose_split<'r>(
     let effects = plan.groups.get(name).map(|group| &group.effect);
     let has_effects = !effects.unwrap_or_else(|| &plan.callers[name].effect).is_empty();
     let only_output = hints::only_output(&runs[0]).filter(|_| !has_effects);
-    let (mut obstacles, rerun) = (Vec::new(), || rerun());
+    let (mut obstacles, rerun) = (Vec::new(), || &**rerun);
     let (mut matches, state) =
         (BTreeMap::new(), State::new(runs, &rerun, has_effects || only_output.is_some()));
     for output in names {
@@ -241,7 +240,7 @@ fn propose_split<'r>(
     }
     state.widen(&mut contract);
     matches.retain(|cause, _| !contract.by_final_value.contains(&contract.causes[*cause].output));
-    variables::add(&mut contract.causes, &matches);
+    variables::add(&mut contract, &matches);
     // Its owner may have replaced a variable with a mask.
     contract.causes.iter_mut().for_each(|cause| keep_masks(cause, &given.causes));
     // A sample's outputs stay in the order of their names, which no timing changes.

@@ -1,9 +1,10 @@
-//! Finds the generated ids that the outputs of one record have in several places, and makes variables of their masks.
+//! Finds the generated ids in the outputs of a record, and makes variables of their masks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_plan::CausedOutput;
+use retrial_plan::{CausedOutput, ContractPlan, Untested};
 
+use super::hints::has_time;
 use crate::judge::{
     ids::{self, InputIndex, is_time},
     ledger::last_name,
@@ -15,6 +16,8 @@ use crate::judge::{
 const MIN_LENGTH: usize = 8;
 /// The length from which that goes for numbers, which two sequences may both have reached.
 const MIN_DIGITS: usize = 15;
+/// The most by which a sequence advances between two records of a sample. An uptime in milliseconds advances by more.
+const MAX_STEP: i64 = 100;
 
 /// A masked word of a template.
 struct Place<'m> {
@@ -29,7 +32,8 @@ struct Place<'m> {
 }
 
 /// `matches` has the outputs of a serial run, by the index of their cause.
-pub(super) fn add(causes: &mut [CausedOutput], matches: &BTreeMap<usize, Vec<SerialOutput>>) {
+pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<SerialOutput>>) {
+    let ContractPlan { causes, untested, .. } = contract;
     let mut places = Vec::from_iter(
         matches.iter().flat_map(|(index, matches)| places(*index, &causes[*index], matches)),
     );
@@ -37,11 +41,26 @@ pub(super) fn add(causes: &mut [CausedOutput], matches: &BTreeMap<usize, Vec<Ser
     places.sort_by_key(|place| {
         (place.values.values().next().map(|value| value.len()), !place.is_incidental)
     });
+    // Each sample may have a sequence of its own in the same field.
+    let column = |place: &Place<'_>| (causes[place.cause].output.clone(), place.field.clone());
+    let (mut owners, mut shared) = (BTreeMap::new(), BTreeSet::new());
+    for place in &places {
+        for (work, value) in &place.values {
+            if owners.entry((column(place), *value)).or_insert(*work) != work {
+                shared.insert(column(place));
+            }
+        }
+    }
     let mut names = BTreeMap::<_, usize>::new();
     while !places.is_empty() {
         let id = places.remove(0);
         let uses = Vec::from_iter(places.extract_if(.., |other| id.within(other).is_some()));
-        if uses.is_empty() {
+        let output = &causes[id.cause].output;
+        let is_own_id = id.looks_like_id()
+            && !shared.contains(&(output.clone(), id.field.clone()))
+            // A running total looks like a sequence, and is asked about already.
+            && !untested.contains_key(&Untested::Masked(output, &id.field).to_string());
+        if uses.is_empty() && !is_own_id {
             continue;
         }
         let name = last_name(&id.field).replace(|character: char| !character.is_alphanumeric(), "");
@@ -88,16 +107,36 @@ fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -
     places.collect()
 }
 
+/// Returns the number with which a word ends: 17 for `INV-2027-0017`.
+fn counter(word: &str) -> Option<i64> {
+    word.rsplit(|character: char| !character.is_ascii_digit()).next()?.parse().ok()
+}
+
 impl Place<'_> {
-    /// Returns the text before and after this id in another place, if that refers to it for every record.
-    fn within<'o>(&self, other: &Place<'o>) -> Option<(&'o str, &'o str)> {
-        let is_random = self.values.values().any(|value| {
+    fn is_random(&self) -> bool {
+        self.values.values().any(|value| {
             ids::words(value).any(|word| {
                 !is_time(word)
                     && word.len()
                         >= if word.contains(char::is_alphabetic) { MIN_LENGTH } else { MIN_DIGITS }
             })
+        })
+    }
+
+    /// True for a random id or a sequence number in the content. Times and measurements differ for each record too, but need not.
+    fn looks_like_id(&self) -> bool {
+        let values = Vec::from_iter(self.values.values());
+        let is_sequence = values.windows(2).all(|pair| {
+            let step = counter(pair[1]).zip(counter(pair[0])).map(|(after, before)| after - before);
+            step.is_some_and(|step| (1..=MAX_STEP).contains(&step))
         });
+        !self.is_incidental
+            && values.iter().all(|value| !has_time(value) && !value.contains('.'))
+            && (is_sequence || self.is_random())
+    }
+
+    /// Returns the text before and after this id in another place, if that refers to it for every record.
+    fn within<'o>(&self, other: &Place<'o>) -> Option<(&'o str, &'o str)> {
         // All sequences agree in a serial run, so only its name shows what a foreign key refers to.
         let name = last_name(&other.field);
         let is_foreign_key = self.is_incidental
@@ -108,8 +147,8 @@ impl Place<'_> {
             && self.values == other.values;
         let around =
             self.values.iter().map(|(work, value)| other.values.get(work)?.split_once(value));
-        around
-            .reduce(|one, other| one.filter(|_| one == other))?
-            .filter(|_| (is_random || is_foreign_key) && self.values.len() == other.values.len())
+        around.reduce(|one, other| one.filter(|_| one == other))?.filter(|_| {
+            (is_foreign_key || self.is_random()) && self.values.len() == other.values.len()
+        })
     }
 }

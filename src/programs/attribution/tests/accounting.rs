@@ -455,6 +455,23 @@ fn a_generated_id_has_one_value_in_each_attempt() {
 }
 
 #[test]
+fn a_generated_id_or_a_sequence_number_belongs_to_one_record() {
+    let question = r#"mask."POST" = ["ref"]"#;
+    for (prefix, step, reused) in [("INV-", 1, question), ("payment", 997, question), ("", 997, "")]
+    {
+        let write =
+            |record: u64, now: u64| format!("POST id=order-{record} ref={prefix}{}", now * step);
+        // The clock of the trial begins at 400.
+        let judge =
+            |lines, rest: String| judge_with(lines, write, &ALL[..3], &format!("3; {rest}"));
+        assert_eq!(judge("", write(3, 900)), "");
+        assert_eq!(judge("", write(3, 402)), reused);
+        assert_eq!(judge(question, write(3, 402)), "");
+        assert_eq!(judge("", format!("{0}; 3; {0}", write(3, 900))), "twice 3");
+    }
+}
+
+#[test]
 fn each_element_of_a_text_or_a_map_has_the_values_of_its_own_record() {
     let text: Program =
         |record, _| format!("POST sql=insert~({},order-{record})~done", 10 + record);

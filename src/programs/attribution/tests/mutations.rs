@@ -2,6 +2,8 @@
 //!
 //! Which lines excuse what is read from the contract alone, and shares no code with the judge.
 
+use std::collections::BTreeSet;
+
 use proptest::{prelude::*, sample::Index, strategy::ValueTree, test_runner::TestRunner};
 use retrial_history::Field;
 use retrial_plan::{Alternative, Occasion, longest_match, matches_pattern};
@@ -28,6 +30,8 @@ enum Mutation {
     Swap,
     /// Two outputs exchange the values of a field.
     Exchange,
+    /// An output gets the generated id of another record.
+    Reuse,
     /// It must be a duplicate, and nothing else.
     Repeat,
     /// This and the next one must change no verdict.
@@ -37,7 +41,7 @@ enum Mutation {
 
 use Mutation::*;
 
-const ALL: [Mutation; 13] = [
+const ALL: [Mutation; 14] = [
     Drop,
     Add,
     AddElsewhere,
@@ -48,6 +52,7 @@ const ALL: [Mutation; 13] = [
     AddLeaf,
     Swap,
     Exchange,
+    Reuse,
     Repeat,
     ReorderFields,
     SplitBatch,
@@ -64,6 +69,11 @@ fn path(field: &Field) -> String {
 /// Returns the path of the outermost list element that contains a field.
 fn element(field: &Field) -> Option<&str> {
     field.name.split_once(']').map(|(element, _)| element)
+}
+
+/// True if a field of an output has this word, as `totals/customer-1.json` has `customer-1`.
+fn has_word(output: &Output, word: &str) -> bool {
+    output.content.fields.iter().any(|field| field.value.split(['/', '.']).any(|own| own == word))
 }
 
 fn pick<T>(index: Index, all: impl Iterator<Item = T>) -> Option<T> {
@@ -201,8 +211,88 @@ impl Target<'_> {
                 .any(|pattern| ["{*}", "{any:", "{...}"].iter().any(|mask| pattern.contains(mask)))
     }
 
+    /// Returns the variable in a field, such as `{$payment}`.
+    fn variable(&self, field: &Field) -> Option<&str> {
+        self.patterns(field).into_iter().find_map(|pattern| {
+            let rest = &pattern[pattern.find("{$")?..];
+            Some(&rest[..=rest.find('}')?])
+        })
+    }
+
+    /// True for a variable that each sample has in only one place. It may have any value of its own.
+    fn is_free_variable(&self, field: &Field) -> bool {
+        self.variable(field).is_some_and(|variable| {
+            let mut samples = BTreeSet::new();
+            self.contract.causes.iter().all(|cause| {
+                let mut uses = cause.content.values().flat_map(|pattern| pattern.matches(variable));
+                uses.all(|_| samples.insert(&cause.sample))
+            })
+        })
+    }
+
     fn leaves(&self) -> impl Iterator<Item = (usize, &Field)> {
-        self.output.content.fields.iter().enumerate().filter(|(_, field)| !self.is_masked(field))
+        let all = self.output.content.fields.iter().enumerate();
+        all.filter(|(_, field)| !self.is_masked(field) && !self.is_free_variable(field))
+    }
+
+    /// Returns the ids of records that it has as whole fields.
+    fn ids(&self) -> BTreeSet<&Arc<str>> {
+        let slots = self.contract.ids.values().flatten().map(|slot| format!("{{{slot}}}"));
+        let slots = Vec::from_iter(slots);
+        let is_id = |field: &&Field| self.patterns(field).iter().any(|own| slots.contains(own));
+        self.output.content.fields.iter().filter(is_id).map(|field| &field.value).collect()
+    }
+
+    /// True if it has the values by which `permit` marks an alternative.
+    fn is_alternative(&self) -> bool {
+        let has = |(name, mark): (&String, &String)| {
+            self.output.content.fields.iter().any(|own| *own.name == *name && *own.value == *mark)
+        };
+        self.permitted.is_some_and(|own| !own.content.is_empty() && own.content.iter().all(has))
+    }
+
+    /// True if `at-least-once` permits a changed copy of it as a total. Each number must be that of the serial run, plus at most
+    /// the largest step for each redelivery of a record with its key.
+    fn permits_total(&self, changed: &Output, serial: &Recording) -> bool {
+        let number = |field: &Field| field.value.parse::<f64>().ok();
+        let is_total = |field: &&Field| {
+            let is_running =
+                |pattern: &&String| pattern.starts_with("{+") || *pattern == "{serial}";
+            number(field).is_some() && self.patterns(field).iter().any(is_running)
+        };
+        let fields = &changed.content.fields;
+        let names = fields
+            .iter()
+            .filter(|field| !is_total(field) && !self.is_masked(field) && element(field).is_none());
+        let names = Vec::from_iter(names);
+        let (mut key, mut seen, mut redeliveries) = (None, BTreeSet::new(), 0.0);
+        for observed in &self.trial.recording.observations {
+            let Fact::Input(input) = &observed.fact else { continue };
+            let Source::Record(Delivery { record: Some(record), .. }) = &input.source else {
+                continue;
+            };
+            let own = input.content.fields.iter().find(|field| *field.name == *Field::KEY);
+            let own = own.filter(|own| has_word(changed, &own.value));
+            key = key.or(own);
+            redeliveries += f64::from(own.is_some() && !seen.insert(record.number));
+        }
+        let story = serial.observations.iter().filter_map(output).filter(|own| {
+            own.destination == changed.destination
+                && key.is_some_and(|key| has_word(own, &key.value))
+        });
+        let story = Vec::from_iter(story.map(|own| &own.content.fields));
+        let is_same = |own: &&&Vec<Field>| names.iter().all(|name| own.contains(name));
+        let Some(expected) = story.iter().rfind(is_same) else { return false };
+        fields.iter().any(|field| is_total(&field))
+            && fields.iter().filter(is_total).all(|total| {
+                let of =
+                    |fields: &[Field]| number(fields.iter().find(|own| own.name == total.name)?);
+                let course = [0.0].into_iter().chain(story.iter().filter_map(|own| of(own)));
+                let course = Vec::from_iter(course);
+                let step = course.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max);
+                let excess = number(total).zip(of(expected)).map(|(own, serial)| own - serial);
+                excess.is_some_and(|excess| (0.0..=step * redeliveries).contains(&excess))
+            })
     }
 
     /// Returns the unmasked values beside a leaf, in its element of a list.
@@ -222,7 +312,7 @@ impl Target<'_> {
         match mutation {
             Drop | Repeat if self.is_optional() => return None,
             // Work that is done again generates another id, so that is a duplicate.
-            Add if self.patterns(leaf).iter().any(|pattern| pattern.contains("{$")) => return None,
+            Add if self.variable(leaf).is_some() => return None,
             // It may quote its record within a text.
             ChangePunctuation if is_dead_letter => return None,
             // Without it, the entry ends as it does anyway.
@@ -267,6 +357,14 @@ impl Target<'_> {
                     std::cmp::Reverse(path(field)),
                 )
             }),
+            // Both parts would have the id that was generated for the batch.
+            SplitBatch
+                if fields
+                    .iter()
+                    .any(|own| element(own).is_none() && self.variable(own).is_some()) =>
+            {
+                return None;
+            }
             SplitBatch if is_append && original.effects.is_empty() => {
                 let has_id = |field: &Field| {
                     self.patterns(field).iter().any(|pattern| pattern.contains("{value"))
@@ -319,6 +417,24 @@ impl Target<'_> {
         });
         Some(changed.into())
     }
+
+    /// Returns it with the value that a variable has in the output of another record.
+    fn reuse(&self, targets: &[Target<'_>], [first, second]: [Index; 2]) -> Option<Vec<Output>> {
+        let fields = self.output.content.fields.iter().enumerate();
+        let variables =
+            fields.filter(|(_, own)| self.variable(own).is_some() && !self.is_masked(own));
+        let (at, leaf) = pick(first, variables)?;
+        let others = targets.iter().filter(|other| {
+            other.output.destination == self.output.destination
+                && !other.is_overwritten
+                && other.context(leaf) != self.context(leaf)
+        });
+        let theirs = others.flat_map(|other| &other.output.content.fields);
+        let theirs = pick(second, theirs.filter(|theirs| theirs.name == leaf.name))?;
+        let mut changed = self.output.clone();
+        changed.content.fields[at] = theirs.clone();
+        (!self.is_overwritten).then(|| vec![changed])
+    }
 }
 
 /// Returns whether the judge gets a mutation right, with a description; `None` if it does not apply.
@@ -331,13 +447,23 @@ fn attempt(
     let target = pick(target, targets.iter())?;
     let name = &*target.output.destination;
     let permits_further = target.contract.waive.contains_key(&format!("further writes to {name}"));
+    let completes =
+        |other: &Target<'_>| other.is_alternative() && !other.ids().is_disjoint(&target.ids());
     let mut replacements = match mutation {
         _ if permits_further && (mutation == Add || before.duplicate.is_some()) => return None,
         // One of two equal outputs may go.
         Drop if before.duplicate.is_some() || before.may_have_duplicate => return None,
+        // `permit` completes its record without it.
+        Drop if !target.is_alternative() && targets.iter().any(completes) => return None,
         Exchange => target.exchange(targets, choices)?,
+        Reuse => vec![(target.at, target.reuse(targets, choices)?)],
         _ => vec![(target.at, target.mutate(mutation, choices)?)],
     };
+    let is_permitted =
+        |(_, changed): &(usize, Vec<Output>)| target.permits_total(&changed[0], &program.runs[0]);
+    if mutation == Exchange && before.duplicate.is_some() && replacements.iter().all(is_permitted) {
+        return None;
+    }
     let fields = |output: &Output| {
         Vec::from_iter(
             output.content.fields.iter().map(|field| format!("{}={}", field.name, field.value)),

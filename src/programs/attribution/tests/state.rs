@@ -65,6 +65,29 @@ fn a_delayed_row_is_paired_by_its_id_and_not_by_the_record_in_hand() {
 }
 
 #[test]
+fn a_masked_total_is_a_question_whatever_its_first_value() {
+    for first in ["none", "EUR0", "7"] {
+        let total = |number: u64, now: u64| match number {
+            0 | 1 => format!("table/{number} key=key-{number} credit={first}"),
+            _ => format!("table/{0} key=key-{0} credit={now}", number % 2),
+        };
+        let untested = proposal(&plan(""), total).contract.untested;
+        assert!(untested.contains_key("credit in table"), "{first}: {untested:?}");
+    }
+}
+
+#[test]
+fn writes_under_another_name_explain_no_excess() {
+    let write = |row, key, cents| format!("table/{row} account=key-{key} cents={cents};");
+    let total = |number: u64, _| write(number % 2, number % 2, 100 * (1 + number / 2));
+    let redelivered = format!("2; {}", write(0, 0, 300));
+    assert_eq!(judge_with("", total, &[0, 1, 2, 3], &redelivered), "Excess");
+    let exchanged = format!("3; {} 2; {}", write(1, 0, 200), write(0, 1, 300));
+    let verdict = judge_with("", total, &[0, 1, 2], &exchanged);
+    assert!(verdict.contains("mask."), "{verdict}");
+}
+
+#[test]
 fn a_topic_is_no_state_store_by_its_name() {
     let audit: Program =
         |number, _| format!("topic~audit-changelog key=key-{} value=order-{number}", number % 2);

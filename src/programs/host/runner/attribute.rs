@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_attribution::{Attribution, Derived, FinalLogs, Observation};
+use retrial_attribution::{Attribution, Awaited, Derived, FinalLogs, Observation};
 use retrial_env::{Instant, Lock};
 use retrial_history::{Deviation, Event, History, Recorder, Watcher};
 use retrial_plan::Plan;
@@ -15,8 +15,8 @@ pub(super) struct Attributor {
     derived: Lock<Vec<Derived>>,
     /// The last answer of [`Self::deviations`], with its argument.
     last: Lock<Option<(Instant, Vec<Deviation>)>>,
-    /// The same, of [`Self::lacks_asked`].
-    lacked: Lock<Option<(Instant, bool)>>,
+    /// The same, of [`Self::awaited`].
+    awaited: Lock<Option<(Instant, Option<Awaited>)>>,
     recorder: Recorder,
     plan: Arc<Plan>,
 }
@@ -31,7 +31,7 @@ impl Attributor {
             attribution,
             derived: Lock::default(),
             last: Lock::default(),
-            lacked: Lock::default(),
+            awaited: Lock::default(),
             recorder: recorder.clone(),
             plan: Arc::clone(plan),
         });
@@ -50,12 +50,12 @@ impl Attributor {
         .clone()
     }
 
-    /// True if an output whose waiver is proposed is missing so far.
-    pub fn lacks_asked(&self, changed: Instant) -> bool {
-        let mut last = self.lacked.lock();
+    /// Returns what is missing so far, although no checker waits for it.
+    pub fn awaited(&self, changed: Instant) -> Option<Awaited> {
+        let mut last = self.awaited.lock();
         last.take_if(|it| it.0 != changed);
         last.get_or_insert_with(|| {
-            (changed, self.attribution.lock().lacks_asked(&FinalLogs::default()))
+            (changed, self.attribution.lock().awaited(&FinalLogs::default()))
         })
         .1
     }

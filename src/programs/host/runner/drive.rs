@@ -12,6 +12,7 @@ use std::{
 
 use futures_util::future::LocalBoxFuture;
 use retrial_apache::{Apache, add_apache_kafka};
+use retrial_attribution::Awaited;
 use retrial_env::Instant;
 use retrial_history::{Deviation, Phase, TrialEvent, cut_off_reason};
 use retrial_machines::{Exit, Machines, Placement, Program};
@@ -394,7 +395,7 @@ impl Hosted<'_> {
     }
 
     /// True while outputs may come that no record is known to wait for: at the end of a serial run, for as long after a
-    /// trial if one with a proposed waiver is missing, and until the idle timeout if a total is short.
+    /// trial if one with a proposed waiver is missing, and until the idle timeout if a total is short or an entry is left over.
     fn awaits_outputs(&self) -> bool {
         let now = self.world.now();
         let [input, output, progress] = self.progress.with_timelines(|it| {
@@ -405,11 +406,11 @@ impl Hosted<'_> {
                 callers.fold(it.work.last_progress, Instant::max),
             ]
         });
-        let lacks_asked =
-            || self.real.attributor.as_ref().is_some_and(|it| it.lacks_asked(input.max(output)));
+        let awaited = || self.real.attributor.as_ref()?.awaited(input.max(output));
         now < input + self.real.tail
-            || (now < input + super::serial::TAIL && lacks_asked())
-            || (now < progress + self.plan.idle_timeout() && self.is_short())
+            || (now < input + super::serial::TAIL && awaited().is_some())
+            || (now < progress + self.plan.idle_timeout()
+                && (self.is_short() || awaited() == Some(Awaited::Removal)))
     }
 
     /// Returns how the totals differ from the serial runs so far.
