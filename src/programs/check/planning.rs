@@ -3,7 +3,7 @@
 use rand::{RngExt as _, SeedableRng as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
 use retrial_history::Standing;
-use retrial_plan::Span;
+use retrial_plan::{EventName, Span};
 use retrial_trial::ActKind;
 use retrial_types::SortedSet;
 
@@ -155,20 +155,27 @@ fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     if !stage.has_stories() || stage.plan.has_event_time() {
         return Vec::new();
     }
-    let mut seen =
-        SortedSet::from_iter([Fault::FirstKill, Fault::Handover, Fault::HandoverInOutage]);
     let brief =
         rounds.iter().filter(|round| round.setting() == Setting::Regular && !round.is_long());
+    let (skipped, mut seen) =
+        ([Fault::FirstKill, Fault::Handover, Fault::HandoverInOutage], SortedSet::new());
+    // A story of requests ends at a failure. So only a fault after the response can let the next request overtake this one.
     let faults =
-        brief.map(|round| &round.faults[0]).filter(|injection| seen.insert(injection.fault));
-    // A story of requests ends at a failure, so one gets past the fault first.
-    let count = if stage.plan.callers.is_empty() { 1 } else { 2 };
-    faults
-        .map(|fault| Round {
-            faults: vec![Injection { count, ..fault.clone() }],
-            load: Load::Interleaved,
-        })
-        .collect()
+        brief.map(|round| &round.faults[0]).filter(|Injection { fault, point, .. }| {
+            !skipped.contains(fault)
+                && seen.insert((*fault, point.kind.name == EventName::Accepted))
+        });
+    let rounds = faults.map(|fault| {
+        let count = match fault.point.kind.name {
+            _ if stage.plan.callers.is_empty() => 1,
+            // The work of this request waits behind that of the one before.
+            EventName::Accepted => 3,
+            // One story gets past the fault first.
+            _ => 2,
+        };
+        Round { faults: vec![Injection { count, ..fault.clone() }], load: Load::Interleaved }
+    });
+    rounds.collect()
 }
 
 /// Returns an error for each write of a kind that one record makes several times. Each may have error handling of its own.

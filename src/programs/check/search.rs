@@ -296,11 +296,13 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         let mut reduced = SortedSet::new();
         loop {
             let outcome = self.ledger.lock().outcome();
-            // Whoever fails fast waits for that one finding.
+            // Whoever fails fast waits for that one finding. One that showed only in a later round would name no fault at all.
             let is_hurried = self.options.fails_fast && self.has_failed();
             let new = outcome.findings.iter().enumerate().filter(|(_, finding)| {
                 reduced.insert((finding.claim, finding.accepted, outcome.stable_title(finding)))
-                    && (!is_hurried || outcome.is_required(finding))
+                    && (!is_hurried
+                        || outcome.is_required(finding)
+                        || finding.blame.seen.is_empty())
             });
             let new = Vec::from_iter(new);
             if new.is_empty() {

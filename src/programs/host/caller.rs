@@ -17,7 +17,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 /// The most bytes that are read of a response.
 const MAX_RESPONSE_BYTES: u64 = 1 << 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The time between two interleaved stories, so that a fault does not fail the requests of all.
+/// How far the first of some interleaved stories is ahead, so that a fault does not fail the requests of all. The others go on
+/// together, so that work queues up in the service.
 const STAGGER: Duration = Duration::from_millis(500);
 
 struct Caller {
@@ -108,7 +109,7 @@ impl Caller {
                     *self.next.lock() += order.records;
                     for number in from..from + order.records {
                         let wait = gap * (number % length) as u32
-                            + STAGGER * (number / length - from / length) as u32;
+                            + STAGGER * u32::from(number / length > from / length);
                         open.push(self.in_turn(&env, number, first, due + wait));
                     }
                     continue;
