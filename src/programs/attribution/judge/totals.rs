@@ -610,7 +610,8 @@ impl Totals<'_> {
             !actual.keys().filter(is_name).any(|field| value.get(field) != actual.get(field))
         };
         let writes = found.iter().filter(|(_, value)| value.is_none_or(is_own)).count();
-        let times = redeliveries + writes.saturating_sub(entry.len()) + aborted.count();
+        // A redelivery that is written is one repetition, and not two.
+        let times = redeliveries.max(writes.saturating_sub(entry.len()) + aborted.count());
         let shares = BTreeSet::from_iter((0..entry.len()).map(|at| share(entry, at, name)));
         let largest = shares.iter().map(|share| share.unsigned_abs()).max()?;
         if excess.unsigned_abs()

@@ -405,9 +405,16 @@ impl Target<'_> {
                 && theirs.value != leaf.value
                 && other.context(theirs) != self.context(leaf)
         })?;
-        // Either record may take the alternative that this value marks.
-        let mark = self.permitted.and_then(|permitted| permitted.content.get(&*leaf.name));
-        if mark.is_some_and(|mark| [&*leaf.value, &*theirs.value].contains(&&**mark)) {
+        // Under `permit`, either record may take the alternative, if both have reached the same destinations.
+        let reached = |target: &Target<'_>| {
+            let own = targets.iter().filter(|own| !own.ids().is_disjoint(&target.ids()));
+            BTreeSet::from_iter(own.map(|own| &own.output.destination))
+        };
+        let is_mark = self.permitted.is_some_and(|own| own.content.contains_key(&*leaf.name));
+        if self.is_alternative() != other.is_alternative()
+            && (is_mark || self.ids().contains(&leaf.value))
+            && reached(self) == reached(other)
+        {
             return None;
         }
         let changed = [(self, at, theirs), (other, to, leaf)].map(|(target, at, field)| {

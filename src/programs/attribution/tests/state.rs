@@ -77,11 +77,13 @@ fn a_masked_total_is_a_question_whatever_its_first_value() {
 }
 
 #[test]
-fn writes_under_another_name_explain_no_excess() {
+fn each_repetition_explains_one_share_of_its_own_total() {
     let write = |row, key, cents| format!("table/{row} account=key-{key} cents={cents};");
     let total = |number: u64, _| write(number % 2, number % 2, 100 * (1 + number / 2));
     let redelivered = format!("2; {}", write(0, 0, 300));
     assert_eq!(judge_with("", total, &[0, 1, 2, 3], &redelivered), "Excess");
+    let twice = judge_with("", total, &[0, 1, 2, 3], &format!("2; {}", write(0, 0, 400)));
+    assert!(twice.contains("mask."), "{twice}");
     let exchanged = format!("3; {} 2; {}", write(1, 0, 200), write(0, 1, 300));
     let verdict = judge_with("", total, &[0, 1, 2], &exchanged);
     assert!(verdict.contains("mask."), "{verdict}");
