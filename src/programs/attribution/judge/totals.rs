@@ -541,16 +541,23 @@ impl Totals<'_> {
             let [has, needs] = [actual, expected].map(|fields| elements(Some(fields), name));
             return Some(remainder(&has, &needs).is_some());
         };
-        // A merged entry may have only one value, so all entries show the direction, and the number of writes nothing.
-        let Destination { entries, is_merged, .. } = self.destination;
-        let others = entries.iter().flatten().filter(|_| *is_merged).map(Vec::as_slice);
-        let courses = others
-            .chain([entry])
-            .map(|entry| entry.iter().filter_map(|(_, value)| number(value.as_ref()?, name)));
+        // A merged entry may have only one value, and so has a total after its first record. All entries show the direction then.
+        let Destination { entries, is_merged, templates, .. } = self.destination;
+        let all = entries.iter().flatten().map(Vec::as_slice);
+        let is_total = || {
+            let mut patterns = templates.iter().filter_map(|cause| cause.content.get(name));
+            patterns.any(|pattern| pattern.starts_with("{+"))
+                || all.clone().any(|entry| !self.is_copied(entry, name))
+        };
+        let course = |entry: &[Version]| {
+            Vec::from_iter(entry.iter().filter_map(|(_, value)| number(value.as_ref()?, name)))
+        };
+        let is_short = *is_merged || (course(entry).iter().all(|own| *own == goal) && is_total());
+        let courses = all.clone().filter(|_| is_short).chain([entry]).map(course);
         Some(
             match (
-                courses.clone().all(Iterator::is_sorted),
-                courses.clone().all(|course| course.rev().is_sorted()),
+                courses.clone().all(|course| course.is_sorted()),
+                courses.clone().all(|course| course.iter().rev().is_sorted()),
             ) {
                 (true, false) => value > goal,
                 (false, true) => value < goal,

@@ -90,6 +90,22 @@ fn each_repetition_explains_one_share_of_its_own_total() {
 }
 
 #[test]
+fn a_total_that_has_its_only_record_twice_is_a_duplicate() {
+    // The first total of a key equals a field of its record, as if it were a copy.
+    let write = |key, total| format!("table/{key} account=key-{key} total={total};");
+    let total = |number: u64, _| write(number % 2, [0, 1, 3, 4][number as usize]);
+    let rest = format!("1; {} 1; {}", write(1, 1), write(1, 2));
+    let plan = plan("[run]\npaced = true");
+    let spec = Arc::new(spec(&proposal(&plan, total).contract, total));
+    let events = fold(&plan, Some(&spec), &(steps(total, &[0, 2], 400) + &rest));
+    let deviations = events.into_iter().filter_map(|event| match event {
+        ProgramEvent::Deviated { how, .. } => Some(how),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(deviations), [Deviation::Excess]);
+}
+
+#[test]
 fn a_topic_is_no_state_store_by_its_name() {
     let audit: Program =
         |number, _| format!("topic~audit-changelog key=key-{} value=order-{number}", number % 2);
