@@ -152,7 +152,11 @@ pub(crate) fn is_time(word: &str) -> bool {
         is_number(word) && [10, 13, 16, 19].contains(&word.len()) && ("17".."20").contains(&word);
     let is_date = matches!(word.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..])
         && word.split(['-', 'T']).all(is_number);
-    is_unix || is_date || word.strip_suffix('Z').is_some_and(is_number)
+    // The basic format of ISO 8601, with or without its `T`, in seconds or milliseconds.
+    let is_basic = ("2020".."2040").contains(&word)
+        && word.split('T').all(is_number)
+        && [14, 17].contains(&word.bytes().filter(u8::is_ascii_digit).count());
+    is_unix || is_date || is_basic || word.strip_suffix('Z').is_some_and(is_number)
 }
 
 pub(crate) fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {

@@ -117,6 +117,8 @@ pub(crate) struct Expected {
 #[derive(Clone)]
 pub(crate) struct SerialOutput {
     pub work: InputIndex,
+    /// The number of its entry, if those are compared by their final values.
+    pub entry: Option<usize>,
     pub item: Item,
     /// Its fields as they are compared. Long values are abridged.
     pub fields: Fields,
@@ -664,6 +666,7 @@ impl Destination {
                         .map(|(name, value)| (name.clone(), template::abridged(value)));
                     matches[template].push(SerialOutput {
                         work,
+                        entry: output.entry.as_ref().map(|(index, _)| *index),
                         item: output.item.clone(),
                         fields: abridged.collect(),
                     });
@@ -938,11 +941,12 @@ impl Destination {
 
     fn standing(&self) -> Standing {
         let fields = self.templates.iter().flat_map(|cause| &cause.content);
-        let masked =
-            fields.filter(|(_, pattern)| template::has_mask(pattern) || pattern.contains("{$"));
-        let masked = masked.map(|(name, pattern)| match template::words(pattern).len() {
-            1 => name.clone(),
-            _ => format!("a part of {name}"),
+        let masked = fields.filter_map(|(name, pattern)| {
+            let part = if template::words(pattern).len() > 1 { "a part of " } else { "" };
+            match template::has_mask(pattern) {
+                true => Some(format!("{part}{name}")),
+                false => pattern.contains("{$").then(|| format!("{part}{name} (a unique id)")),
+            }
         });
         match &self.asked {
             _ if self.templates.is_empty() && self.has_background => {

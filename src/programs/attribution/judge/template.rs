@@ -242,7 +242,11 @@ pub(crate) fn differences<'f>(actual: &'f Fields, expected: &'f Fields) -> Vec<&
 /// Describes the first differences: `state is failed instead of paid`.
 pub(crate) fn contrast(actual: &Fields, expected: &Fields) -> String {
     let described = differences(actual, expected).into_iter().take(3).map(|name| {
-        let shown = |fields: &Fields| fields.get(name).map(|value| shortened(value, 80));
+        let shown = |fields: &Fields| {
+            fields
+                .get(name)
+                .map(|value| shortened(if value.is_empty() { "empty" } else { value }, 80))
+        };
         match (shown(actual), shown(expected)) {
             (Some(actual), Some(expected)) => format!("{name} is {actual} instead of {expected}"),
             (Some(actual), None) => format!("{name} is new ({actual})"),

@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_history::{Deviation, EventId};
 
 use crate::judge::{
-    ids::InputIndex,
+    ids::{self, InputIndex, has_digit, is_time},
+    items::Item,
     ledger::Write,
     spec::Destination,
     template::{Known, bind, read, words},
@@ -17,53 +18,105 @@ use crate::judge::{
     unexpected::Remains,
 };
 
+/// The length from which two generated words are not equal by chance.
+const MIN_LENGTH: usize = 8;
+/// The length from which that goes for numbers, which two sequences may both have reached.
+const MIN_DIGITS: usize = 15;
+
+/// What a value of a variable belongs to.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Owner {
+    Record(InputIndex),
+    /// An entry that several records write, by its number in its destination.
+    Entry(usize),
+}
+
 /// One value of a variable.
 struct Binding<'r> {
     value: String,
+    field: &'r String,
     write: &'r Write,
     destination: &'r Destination,
-    /// True if it is in the envelope of a batch, whose records all have it.
-    is_shared: bool,
+    /// True if the store has generated it.
+    is_incidental: bool,
 }
 
 /// Where an output has a variable: its position in the serial run, its template, the field, and the number within that.
-type Place<'r> = (EventId, usize, &'r String, usize);
+type Place<'r> = (Option<EventId>, usize, &'r String, usize);
 
-/// By input and variable, the values in each place. Places are in the order of the serial run.
-type Bindings<'r> = BTreeMap<(InputIndex, &'r str), BTreeMap<Place<'r>, Vec<Binding<'r>>>>;
+/// The values of one variable of one owner in each place. Places are in the order of the serial run.
+type Places<'r> = BTreeMap<Place<'r>, Vec<Binding<'r>>>;
 
-/// Returns the writes that break those rules.
+/// True if two outputs can have this value only because one refers to the other.
+pub(crate) fn is_random(value: &str) -> bool {
+    ids::words(value).any(|word| {
+        let least = if word.contains(char::is_alphabetic) { MIN_LENGTH } else { MIN_DIGITS };
+        !is_time(word) && word.len() >= least
+    })
+}
+
+/// Returns the writes that break those rules. An id may be meant to be unique in one process only, and two sequences may agree
+/// by chance. So most are only questions.
 pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)> {
-    let all = bindings(remains);
     let existing = BTreeSet::from_iter(remains.writes().map(|write| write.event));
     let exists = |binding: &&Binding<'_>| existing.contains(&binding.write.event);
-    let inputs = &remains.judge.ledger.inputs;
-    let (mut owners, mut findings) = (BTreeMap::new(), Vec::new());
-    for ((work, variable), places) in &all {
-        let mut report = |Binding { write, destination, .. }: &Binding<'r>, what, mask| {
-            let finding = Finding::new(Some(Deviation::Unexpected), what, Some(write.event));
-            findings.push((*destination, finding.unless_masked(mask)));
-        };
-        if let Some(binding @ Binding { value, write, .. }) = dangling(places, exists, remains) {
-            let what = format!(
-                "the outputs of {} disagree about {{${variable}}}: another lacks the {value} in `{}`",
-                inputs[*work], write.output.content
-            );
-            report(binding, what, Vec::new());
-        }
-        // An id may be meant for all records of a poll, or be unique in one process. So this is only a question.
-        for (&(.., field, at), values) in places {
-            for binding @ Binding { value, destination, .. } in
-                values.iter().filter(exists).filter(|own| !own.is_shared)
+    let mut findings = Vec::new();
+    let mut report = |binding: &Binding<'r>, what: String, is_certain: bool| {
+        let finding = Finding::new(Some(Deviation::Unexpected), what, Some(binding.write.event));
+        let mask = Vec::from_iter((!is_certain).then(|| binding.field.clone()));
+        findings.push((binding.destination, finding.unless_masked(mask)));
+    };
+    for (variable, owners) in bindings(remains) {
+        let (mut firsts, mut lengths) = (BTreeMap::new(), Vec::new());
+        for (owner, places) in &owners {
+            let all = places.values().flatten();
+            if let Owner::Record(work) = owner
+                && let Some(binding @ Binding { value, write, .. }) =
+                    dangling(places, exists, remains)
             {
-                let place = (&destination.name, field, at);
-                let owner = *owners.entry((place, value)).or_insert(*work);
-                if owner != *work {
-                    let (one, other) = (&inputs[owner], &inputs[*work]);
+                let what = format!(
+                    "the outputs of {} disagree about {{${variable}}}: another lacks the {value} in `{}`",
+                    remains.judge.ledger.inputs[*work], write.output.content
+                );
+                report(
+                    binding,
+                    what,
+                    all.clone().any(|own| own.is_incidental || is_random(&own.value)),
+                );
+            }
+            lengths.extend(all.clone().map(|own| (own.value.len(), &own.value)));
+            // An entry has had the value, even if it is overwritten by now.
+            let is_entry = matches!(owner, Owner::Entry(_));
+            for binding in all.filter(|own| is_entry || exists(own)) {
+                let (first, other) = *firsts.entry(&binding.value).or_insert((owner, binding));
+                // The records of one write may share the id of their batch.
+                let writes = |owner| {
+                    let all = owners[owner].values().flatten();
+                    BTreeSet::from_iter(
+                        all.filter(|own| own.value == binding.value).map(|own| own.write.event),
+                    )
+                };
+                if first != owner && writes(first).is_disjoint(&writes(owner)) {
+                    let Binding { field, write, .. } = binding;
+                    let (one, other) = (&other.write.output.content, &write.output.content);
                     let what =
-                        format!("{one} and {other} have the same generated id {value} in {field}");
-                    report(binding, what, vec![field.clone()]);
+                        format!("`{one}` and `{other}` have the same generated id in {field}");
+                    report(binding, what, false);
                 }
+            }
+        }
+        // Such as `None`, where a call for an id has failed. The numbers of a sequence merely grow.
+        lengths.sort_unstable();
+        let Some((length, usual)) = lengths.get(lengths.len() / 2) else { continue };
+        for (_, binding @ Binding { value, field, .. }) in firsts.into_values() {
+            let are_numbers = [value, usual].iter().all(|own| own.parse::<u64>().is_ok());
+            let is_id = are_numbers || (is_random(value) && has_digit(value));
+            if 2 * value.len() < *length && !is_id {
+                report(
+                    binding,
+                    format!("{field} is {value}, unlike an id such as {usual},"),
+                    false,
+                );
             }
         }
     }
@@ -72,7 +125,7 @@ pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)
 
 /// Returns a value of one variable of one record that refers to nothing.
 fn dangling<'b, 'r>(
-    places: &'b BTreeMap<Place<'r>, Vec<Binding<'r>>>,
+    places: &'b Places<'r>,
     exists: impl Fn(&&Binding<'r>) -> bool,
     remains: &Remains<'_>,
 ) -> Option<&'b Binding<'r>> {
@@ -89,41 +142,55 @@ fn dangling<'b, 'r>(
     unknown.or(places.last()?.last().filter(|_| !places[0].iter().any(is_everywhere))).copied()
 }
 
-fn bindings<'r>(remains: &Remains<'r>) -> Bindings<'r> {
+/// Returns the values of each variable, by their owners.
+fn bindings<'r>(remains: &Remains<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Places<'r>>> {
     let (judge, ledger) = (remains.judge, remains.judge.ledger);
-    let mut all = Bindings::new();
+    let mut all = BTreeMap::<_, BTreeMap<_, Places<'_>>>::new();
     let has_variable = |pattern: &String| pattern.contains("{$");
     let destinations = judge
         .spec
         .required()
         .filter(|own| own.templates.iter().any(|cause| cause.content.values().any(has_variable)));
     for destination in destinations {
+        let mut add = |owner, (position, template): (_, usize), write, item: &Item, known| {
+            let content = &destination.templates[template].content;
+            let is_match = read(content, &item.fields, known).is_some();
+            for (field, pattern) in content.iter().filter(|_| is_match) {
+                let actual = item.fields.get(field).map_or(Vec::new(), |value| words(value));
+                let pairs = words(pattern).into_iter().zip(actual);
+                let bound = pairs.filter_map(|(pattern, word)| bind(pattern, word));
+                for (at, (variable, value)) in bound.enumerate() {
+                    let places = all.entry(variable).or_default().entry(owner).or_default();
+                    places.entry((position, template, field, at)).or_default().push(Binding {
+                        value: value.into(),
+                        field,
+                        write,
+                        destination,
+                        is_incidental: item.incidental.contains(field),
+                    });
+                }
+            }
+        };
+        let items = |write: &Write| write.items(&ledger.ids, &destination.layout);
+        if destination.entries.is_some() {
+            for (index, writes) in ledger.entries(&destination.name).into_iter().enumerate() {
+                for write in writes.into_iter().filter(|write| write.copies(remains.logs) > 0) {
+                    let Some(item) = items(write).pop() else { continue };
+                    for template in 0..destination.templates.len() {
+                        add(Owner::Entry(index), (None, template), write, &item, Known::default());
+                    }
+                }
+            }
+            continue;
+        }
         for write in ledger.writes_to(&destination.name) {
-            for item in write.items(&ledger.ids, &destination.layout) {
-                let owed = item
-                    .named
-                    .iter()
-                    .flat_map(|work| judge.owed(destination, *work).map(|(_, owed)| (*work, owed)));
-                for (work, owed) in owed {
-                    let content = &destination.templates[owed.template].content;
-                    let known =
-                        Known { input: Some(ledger.inputs[work].slots_for(&item)), previous: None };
-                    let is_match = read(content, &item.fields, known).is_some();
-                    for (field, pattern) in content.iter().filter(|_| is_match) {
-                        let actual =
-                            item.fields.get(field).map_or(Vec::new(), |value| words(value));
-                        let pairs = words(pattern).into_iter().zip(actual);
-                        let bound = pairs.filter_map(|(pattern, word)| bind(pattern, word));
-                        for (at, (variable, value)) in bound.enumerate() {
-                            let places = all.entry((work, variable)).or_default();
-                            let own = places.entry((owed.position, owed.template, field, at));
-                            own.or_default().push(Binding {
-                                value: value.into(),
-                                is_shared: !item.is_alone && item.envelope.contains(field),
-                                write,
-                                destination,
-                            });
-                        }
+            for item in items(write) {
+                for &work in &item.named {
+                    let input = Some(ledger.inputs[work].slots_for(&item));
+                    for (_, owed) in judge.owed(destination, work) {
+                        let (place, known) =
+                            ((Some(owed.position), owed.template), Known { input, previous: None });
+                        add(Owner::Record(work), place, write, &item, known);
                     }
                 }
             }

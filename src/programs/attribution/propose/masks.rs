@@ -23,8 +23,8 @@ use crate::judge::{
     template::{Fields, MASKED, increment, is_null, words},
 };
 
-/// The smallest number that is taken for a generated id. Those that are made from a clock are larger.
-const SMALLEST_ID: f64 = 1e12;
+/// The smallest number that is taken for a generated id. Nearly all of 64 bits are larger, and a quota in bytes is not.
+const SMALLEST_ID: f64 = 1e17;
 
 /// A field, and the position of a word in it.
 type Place<'f> = (&'f str, usize);
@@ -130,7 +130,8 @@ fn seconds(word: &str) -> Option<f64> {
     {
         return Some(date.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0)).as_secs_f64());
     }
-    let digits = word.split('.').next().filter(|whole| is_time(whole))?.len();
+    let digits =
+        word.split('.').next().filter(|whole| is_time(whole) && whole.starts_with('1'))?.len();
     Some(word.parse::<f64>().ok()? / 10f64.powi(digits as i32 - 10))
 }
 
@@ -248,7 +249,7 @@ fn are_positions(run: &SerialRun, series: &[(&Example<'_>, &str)]) -> bool {
 }
 
 /// Returns the text around the only number in a word, such as a currency, and that number.
-fn number(word: &str) -> Option<([&str; 2], f64)> {
+pub(super) fn number(word: &str) -> Option<([&str; 2], f64)> {
     let digit = word.find(|own: char| own.is_ascii_digit())?;
     let start = if word[..digit].ends_with('-') { digit - 1 } else { digit };
     let end = word.rfind(|own: char| own.is_ascii_digit())? + 1;

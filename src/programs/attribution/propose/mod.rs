@@ -104,7 +104,7 @@ pub struct Inconclusive {
 }
 
 /// Proposes the contract of a group or a caller. `backlog` runs one member, first without input and then with all records at
-/// once. It is called only if an output may come from a timer, or depend on the size of a batch. `rerun` is called only if a
+/// once. It is called only if an output may come from a timer, or if a value may belong to a batch. `rerun` is called only if a
 /// file may be state, or if a number or a time is masked.
 pub fn propose(
     plan: &Plan,
@@ -239,8 +239,7 @@ fn propose_split(
         }
     }
     state.widen(&mut contract);
-    matches.retain(|cause, _| !contract.by_final_value.contains(&contract.causes[*cause].output));
-    variables::add(&mut contract, &matches);
+    variables::add(&mut contract, plan, &matches, backlog);
     // Its owner may have replaced a variable with a mask.
     contract.causes.iter_mut().for_each(|cause| keep_masks(cause, &given.causes));
     // A sample's outputs stay in the order of their names, which no timing changes.

@@ -1,83 +1,85 @@
 //! Finds the generated ids in the outputs of a record, and makes variables of their masks.
+//!
+//! Such an id is another for each record. So may be a time, a duration or the id of a poll, as long as records come one by one.
+//! Those stay masked: they look different, or records share them once there is a backlog.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_plan::{CausedOutput, ContractPlan, Untested};
+use retrial_plan::{CausedOutput, ContractPlan, Plan, Untested, matches_masked};
 
-use super::hints::has_time;
+use super::{hints::has_time, masks::number};
 use crate::judge::{
-    ids::{self, InputIndex, is_time},
+    ids::is_time,
     ledger::last_name,
-    spec::SerialOutput,
+    serial::SerialRun,
+    spec::{Destination, SerialOutput},
     template::{MASKED, map_words, skeleton, words},
+    variables::{Owner, is_random},
 };
 
-/// The length from which two generated words are not equal by chance.
-const MIN_LENGTH: usize = 8;
-/// The length from which that goes for numbers, which two sequences may both have reached.
-const MIN_DIGITS: usize = 15;
+/// The fewest letters and digits that are random in an id. With fewer, two records of a check would have one by chance.
+const MIN_CHARACTERS: usize = 6;
+/// The same for an id of digits alone.
+const MIN_DIGITS: usize = 10;
 /// The most by which a sequence advances between two records of a sample. An uptime in milliseconds advances by more.
-const MAX_STEP: i64 = 100;
+const MAX_STEP: u64 = 100;
 
 /// A masked word of a template.
 struct Place<'m> {
     cause: usize,
+    output: String,
     field: String,
     word: usize,
-    /// The name of its table, if it is in one.
-    table: String,
     is_incidental: bool,
-    /// What it is for each record.
-    values: BTreeMap<InputIndex, &'m str>,
+    values: BTreeMap<Owner, &'m str>,
 }
 
-/// `matches` has the outputs of a serial run, by the index of their cause.
-pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<SerialOutput>>) {
-    let ContractPlan { causes, untested, .. } = contract;
-    let mut places = Vec::from_iter(
-        matches.iter().flat_map(|(index, matches)| places(*index, &causes[*index], matches)),
-    );
+/// `matches` has the outputs of a serial run, by the index of their cause. `backlog` may cost a further run.
+pub(super) fn add<'r>(
+    contract: &mut ContractPlan,
+    plan: &Plan,
+    matches: &BTreeMap<usize, Vec<SerialOutput>>,
+    backlog: impl Fn() -> &'r SerialRun,
+) {
+    let all = matches.iter().flat_map(|(index, own)| places(*index, &contract.causes[*index], own));
+    let mut places = Vec::from_iter(all);
     // An id comes before the words that contain it, and a serial key before its references.
     places.sort_by_key(|place| {
         (place.values.values().next().map(|value| value.len()), !place.is_incidental)
     });
-    // Each sample may have a sequence of its own in the same field.
-    let column = |place: &Place<'_>| (causes[place.cause].output.clone(), place.field.clone());
-    let (mut owners, mut shared) = (BTreeMap::new(), BTreeSet::new());
-    for place in &places {
-        for (work, value) in &place.values {
-            if owners.entry((column(place), *value)).or_insert(*work) != work {
-                shared.insert(column(place));
-            }
-        }
-    }
-    let mut names = BTreeMap::<_, usize>::new();
+    let mut named = BTreeMap::<String, Vec<Place<'_>>>::new();
     while !places.is_empty() {
         let id = places.remove(0);
         let uses = Vec::from_iter(places.extract_if(.., |other| id.within(other).is_some()));
-        let output = &causes[id.cause].output;
-        let is_own_id = id.looks_like_id()
-            && !shared.contains(&(output.clone(), id.field.clone()))
-            // A running total looks like a sequence, and is asked about already.
-            && !untested.contains_key(&Untested::Masked(output, &id.field).to_string());
-        if uses.is_empty() && !is_own_id {
+        let is_id = || {
+            !id.is_incidental
+                && (id.is_sequence() || id.is_generated())
+                // A running total looks like a sequence, and is asked about already.
+                && !contract.untested.contains_key(&Untested::Masked(&id.output, &id.field).to_string())
+                && !id.is_shared(contract, plan, backlog())
+        };
+        if uses.is_empty() && !is_id() {
             continue;
         }
-        let name = last_name(&id.field).replace(|character: char| !character.is_alphanumeric(), "");
-        let count = names.entry((causes[id.cause].sample.clone(), name.clone())).or_default();
-        *count += 1;
-        let name = if *count > 1 { format!("{name}{count}") } else { name };
+        let stem = last_name(&id.field).replace(|character: char| !character.is_alphanumeric(), "");
+        let mut names =
+            [stem.clone()].into_iter().chain((2..).map(|count| format!("{stem}{count}")));
+        let is_free = |name: &String| {
+            named.get(name).into_iter().flatten().all(|other| id.may_continue(other, contract))
+        };
+        let name = names.find(is_free).expect("the names do not end");
         for place in uses.iter().chain([&id]) {
             let (head, tail) = id.within(place).unwrap_or_default();
-            let pattern = &mut causes[place.cause].content[&place.field];
+            let pattern = &mut contract.causes[place.cause].content[&place.field];
             *pattern = map_words(pattern, |at, word| {
                 if at == place.word { format!("{head}{{${name}}}{tail}") } else { word.to_owned() }
             });
         }
+        named.entry(name).or_default().push(id);
     }
 }
 
-/// Returns those that are another for each record. The id of a trace may be new in each attempt, and refers to nothing.
+/// Returns those that are another for each owner. The id of a trace may be new in each attempt, and refers to nothing.
 fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -> Vec<Place<'m>> {
     let is_tracing =
         |field: &str| ["trace", "span", "b3"].iter().any(|mark| last_name(field).contains(mark));
@@ -88,67 +90,126 @@ fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -
         },
     );
     let places = masked.filter_map(|(field, pattern, word)| {
-        let values = matches.iter().map(|SerialOutput { work, item, .. }| {
+        let values = matches.iter().map(|SerialOutput { work, entry, item, .. }| {
             let value =
                 item.fields.get(field).filter(|value| skeleton(value) == skeleton(pattern))?;
-            Some((*work, words(value)[word])).filter(|_| !item.named.is_empty())
+            let record = (!item.named.is_empty()).then_some(Owner::Record(*work));
+            Some((entry.map(Owner::Entry).or(record)?, words(value)[word]))
         });
         let values: BTreeMap<_, _> = values.collect::<Option<_>>()?;
-        let is_incidental = matches.get(1)?.item.incidental.contains(field);
-        (BTreeSet::from_iter(values.values()).len() == matches.len()).then(|| Place {
+        let second = matches.get(1).filter(|_| values.len() > 1)?;
+        let count = if second.entry.is_some() { values.len() } else { matches.len() };
+        (BTreeSet::from_iter(values.values()).len() == count).then(|| Place {
             cause: index,
+            output: cause.output.clone(),
             field: field.clone(),
             word,
-            table: last_name(cause.output.split(' ').nth(1).unwrap_or_default()),
-            is_incidental,
+            is_incidental: second.item.incidental.contains(field),
             values,
         })
     });
     places.collect()
 }
 
-/// Returns the number with which a word ends: 17 for `INV-2027-0017`.
-fn counter(word: &str) -> Option<i64> {
-    word.rsplit(|character: char| !character.is_ascii_digit()).next()?.parse().ok()
-}
-
-impl Place<'_> {
-    fn is_random(&self) -> bool {
-        self.values.values().any(|value| {
-            ids::words(value).any(|word| {
-                !is_time(word)
-                    && word.len()
-                        >= if word.contains(char::is_alphabetic) { MIN_LENGTH } else { MIN_DIGITS }
-            })
-        })
+impl<'m> Place<'m> {
+    /// Returns its values without what they all begin and end with: `17` for `INV-17.pdf`. A number stays whole.
+    fn cores(&self) -> Vec<&'m str> {
+        let mut cores = Vec::from_iter(self.values.values().copied());
+        let is_digit = |character: char| character.is_ascii_digit();
+        // A run of digits, or one other character.
+        let head = |text: &'m str| {
+            let digits = text.len() - text.trim_start_matches(is_digit).len();
+            Some(&text[..digits.max(text.chars().next()?.len_utf8())])
+        };
+        let tail = |text: &'m str| {
+            let digits = text.len() - text.trim_end_matches(is_digit).len();
+            Some(&text[text.len() - digits.max(text.chars().next_back()?.len_utf8())..])
+        };
+        while let Some(common) = head(cores[0])
+            && cores.iter().all(|core| head(core) == Some(common))
+        {
+            cores.iter_mut().for_each(|core| *core = &core[common.len()..]);
+        }
+        while let Some(common) = tail(cores[0])
+            && cores.iter().all(|core| tail(core) == Some(common))
+        {
+            cores.iter_mut().for_each(|core| *core = &core[..core.len() - common.len()]);
+        }
+        cores
     }
 
-    /// True for a random id or a sequence number in the content. Times and measurements differ for each record too, but need not.
-    fn looks_like_id(&self) -> bool {
-        let values = Vec::from_iter(self.values.values());
-        let is_sequence = values.windows(2).all(|pair| {
-            let step = counter(pair[1]).zip(counter(pair[0])).map(|(after, before)| after - before);
-            step.is_some_and(|step| (1..=MAX_STEP).contains(&step))
-        });
-        !self.is_incidental
-            && values.iter().all(|value| !has_time(value) && !value.contains('.'))
-            && (is_sequence || self.is_random())
+    fn is_sequence(&self) -> bool {
+        let numbers = self
+            .cores()
+            .into_iter()
+            .map(|core| core.parse::<i64>().ok().filter(|_| !is_time(core)));
+        let Some(mut numbers) = numbers.collect::<Option<Vec<_>>>() else { return false };
+        // Entries are not in the order of their last writes.
+        numbers.sort_unstable();
+        numbers.windows(2).all(|pair| pair[0].abs_diff(pair[1]) <= MAX_STEP)
+            && !self.values.values().any(|value| has_time(value) && value.contains(['T', ':']))
+    }
+
+    /// True if it looks random. A duration is one number with a unit, and a time has no other letters than those of ISO 8601.
+    fn is_generated(&self) -> bool {
+        let cores = self.cores();
+        let is_long =
+            |least| 2 * cores.iter().filter(|core| core.len() >= least).count() > cores.len();
+        let has_letter =
+            |core: &&str| core.contains(|own: char| own.is_alphabetic() && !"TZ".contains(own));
+        match cores.iter().all(|core| core.bytes().all(|byte| byte.is_ascii_digit())) {
+            true => is_long(MIN_DIGITS) && !cores.iter().all(|core| is_time(core)),
+            false => {
+                is_long(MIN_CHARACTERS)
+                    && cores.iter().any(has_letter)
+                    && !cores.iter().all(|core| number(core).is_some())
+            }
+        }
+    }
+
+    /// True if separate writes for two owners have the same value of it in this run.
+    fn is_shared(&self, contract: &ContractPlan, plan: &Plan, run: &SerialRun) -> bool {
+        let earlier = contract.causes[..self.cause].iter();
+        let index = earlier.filter(|cause| matches_masked(&cause.output, &self.output)).count();
+        let Ok((_, all)) = Destination::fit(&self.output.as_str().into(), plan, contract, run)
+        else {
+            return false;
+        };
+        let mut matches = all.into_iter().nth(index).unwrap_or_default();
+        matches.retain(|output| output.item.is_alone);
+        let distinct = places(self.cause, &contract.causes[self.cause], &matches);
+        matches.len() > 1
+            && !distinct.iter().any(|own| (&own.field, own.word) == (&self.field, self.word))
+    }
+
+    /// True if it may be the same variable as this one of another sample. Each sample may also have a sequence of its own.
+    fn may_continue(&self, other: &Place<'_>, contract: &ContractPlan) -> bool {
+        let owners = BTreeMap::from_iter(other.values.iter().map(|(owner, value)| (value, owner)));
+        contract.causes[self.cause].sample != contract.causes[other.cause].sample
+            && (&self.output, &self.field, self.word) == (&other.output, &other.field, other.word)
+            && self
+                .values
+                .iter()
+                .all(|(owner, value)| owners.get(value).is_none_or(|own| *own == owner))
     }
 
     /// Returns the text before and after this id in another place, if that refers to it for every record.
     fn within<'o>(&self, other: &Place<'o>) -> Option<(&'o str, &'o str)> {
-        // All sequences agree in a serial run, so only its name shows what a foreign key refers to.
-        let name = last_name(&other.field);
-        let is_foreign_key = self.is_incidental
-            && !other.is_incidental
-            && name
-                .strip_suffix("id")
-                .is_some_and(|stem| !stem.is_empty() && self.table.trim_end_matches('s') == stem)
-            && self.values == other.values;
-        let around =
-            self.values.iter().map(|(work, value)| other.values.get(work)?.split_once(value));
-        around.reduce(|one, other| one.filter(|_| one == other))?.filter(|_| {
-            (is_foreign_key || self.is_random()) && self.values.len() == other.values.len()
-        })
+        let around = self.values.iter().map(|(owner, value)| {
+            let is_record = matches!(owner, Owner::Record(_));
+            other.values.get(owner).filter(|_| is_record)?.split_once(value)
+        });
+        let around = around.reduce(|one, other| one.filter(|_| one == other))??;
+        // All sequences agree in a serial run, so only its name shows which one a number is from.
+        let (name, table) = (last_name(&other.field), self.output.split(' ').nth(1).map(last_name));
+        let is_named = match self.is_incidental {
+            true => name.strip_suffix("id").is_some_and(|stem| {
+                !stem.is_empty() && table.is_some_and(|table| table.trim_end_matches('s') == stem)
+            }),
+            false => name == last_name(&self.field) && self.is_sequence(),
+        };
+        let is_reference = is_named && !other.is_incidental && self.values == other.values;
+        let is_random = self.values.values().any(|value| is_random(value));
+        ((is_reference || is_random) && self.values.len() == other.values.len()).then_some(around)
     }
 }

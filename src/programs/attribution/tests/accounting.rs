@@ -457,18 +457,46 @@ fn a_generated_id_has_one_value_in_each_attempt() {
 #[test]
 fn a_generated_id_or_a_sequence_number_belongs_to_one_record() {
     let question = r#"mask."POST" = ["ref"]"#;
-    for (prefix, step, reused) in [("INV-", 1, question), ("payment", 997, question), ("", 997, "")]
-    {
-        let write =
-            |record: u64, now: u64| format!("POST id=order-{record} ref={prefix}{}", now * step);
-        // The clock of the trial begins at 400.
+    // The clock is at 300 with a backlog, and at 400 in the trial.
+    let kinds: [(fn(u64) -> String, bool); 9] = [
+        (|now| format!("INV-{now}"), true),
+        (|now| format!("{now:05}-2027"), true),
+        (|now| format!("{:06x}", now * 2_654_435_761 % (1 << 24)), true),
+        (|now| format!("https://docs/{:x}.pdf", now * 2_654_435_761), true),
+        (|now| format!("{}", now * 997), false),
+        (|now| format!("{}.{}ms", now % 7, now * 997), false),
+        (|now| format!("20260101T000{now}"), false),
+        (|now| format!("{}", 1_767_225_600 + now), false),
+        (|now| format!("batch-{}", if now / 100 == 3 { 300 } else { now }), false),
+    ];
+    for (value, is_id) in kinds {
+        let write = |record: u64, now: u64| format!("POST id=order-{record} ref={}", value(now));
         let judge =
             |lines, rest: String| judge_with(lines, write, &ALL[..3], &format!("3; {rest}"));
         assert_eq!(judge("", write(3, 900)), "");
-        assert_eq!(judge("", write(3, 402)), reused);
+        assert_eq!(judge("", write(3, 402)), if is_id { question } else { "" }, "{}", value(402));
         assert_eq!(judge(question, write(3, 402)), "");
         assert_eq!(judge("", format!("{0}; 3; {0}", write(3, 900))), "twice 3");
     }
+}
+
+#[test]
+fn a_short_word_in_place_of_a_generated_id_is_a_question() {
+    let program: Program =
+        |record, now| format!("POST id=order-{record} ref={:x}", now * 2_654_435_761);
+    let verdict = judge(program, &ALL[..3], "3; POST id=order-3 ref=None");
+    assert_eq!(verdict, r#"mask."POST" = ["ref"]"#);
+}
+
+#[test]
+fn equal_sequence_numbers_with_one_name_that_diverge_are_a_question() {
+    let write = |record, booked, mailed| {
+        format!("POST id=order-{record} invoice={booked}; mail id=order-{record} invoice={mailed}")
+    };
+    let judge = |last| judge_with("", |record, now| write(record, now, now), &ALL[..3], last);
+    let [same, other] = [403, 404].map(|mailed| format!("3; {}", write(3, 403, mailed)));
+    assert_eq!(judge(&same), "");
+    assert_eq!(judge(&other), r#"mask."mail" = ["invoice"]"#);
 }
 
 #[test]

@@ -272,7 +272,8 @@ fn judge_with(
     found.join(", ")
 }
 
-const CHARGE: Program = |i, now| format!("POST value.id=order-{i} value.state=paid value.at={now}");
+const CHARGE: Program =
+    |i, now| format!("POST value.id=order-{i} value.state=paid value.at={now}000");
 
 #[test]
 fn an_id_is_matched_whole_and_only_while_one_input_has_it() {
