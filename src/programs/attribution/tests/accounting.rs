@@ -458,7 +458,8 @@ fn a_generated_id_has_one_value_in_each_attempt() {
 fn a_generated_id_or_a_sequence_number_belongs_to_one_record() {
     let question = r#"mask."POST" = ["ref"]"#;
     // The clock is at 300 with a backlog, and at 400 in the trial.
-    let kinds: [(fn(u64) -> String, bool); 9] = [
+    type Value = fn(u64) -> String;
+    let kinds: [(Value, bool); 9] = [
         (|now| format!("INV-{now}"), true),
         (|now| format!("{now:05}-2027"), true),
         (|now| format!("{:06x}", now * 2_654_435_761 % (1 << 24)), true),
