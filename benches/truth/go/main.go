@@ -194,7 +194,9 @@ func charge(id string) {
 }
 
 func invoice(order *kgo.Record) *kgo.Record {
-	value := fmt.Sprintf(`{"order": %q, "status": "invoiced"}`, orderID(order.Value))
+	id, err := json.Marshal(orderID(order.Value))
+	check(err)
+	value := fmt.Sprintf(`{"order": %s, "status": "invoiced"}`, id)
 	return &kgo.Record{Topic: "invoices", Key: order.Key, Value: []byte(value)}
 }
 
