@@ -14,12 +14,11 @@ use retrial_plan::{Irregularity, Occasion};
 use crate::judge::{
     Judge,
     alternatives::{has_subtree, quotes},
-    expected,
     ids::InputIndex,
     items::Item,
     ledger::{Input, Write},
     spec::Destination,
-    template::{Known, differences, is_null, read, read_value},
+    template::{Known, differences, instantiate, is_null, read, read_value},
     variations::Variations,
 };
 
@@ -158,12 +157,15 @@ impl Judge<'_> {
         let is_usual = |other: &InputIndex| {
             !self.ledger.is_unspecified(*other) && self.class(*other).extra(self.plan) == sample
         };
-        let Some(usual) = (0..inputs.len()).find(is_usual).filter(|_| item.named == [work]) else {
+        let is_own = item.named.iter().all(|named| *named == work);
+        let Some(usual) = (0..inputs.len()).find(is_usual).filter(|_| is_own) else {
             return false;
         };
         let variations = Variations::between(&inputs[usual], &inputs[work]);
-        self.owed(destination, work).any(|(_, owed)| {
-            let expected = expected(destination, owed, inputs[work].slots());
+        // It need not owe that: its id may be too short to show, or only some records may cause it.
+        let sample = Some(sample.sample(self.plan));
+        destination.templates.iter().filter(|cause| cause.sample == sample).any(|cause| {
+            let expected = instantiate(&cause.content, inputs[work].slots());
             let different = differences(&item.fields, &expected);
             item.fields.keys().chain(expected.keys()).all(|name| {
                 let (expected, actual) = (expected.get(name), item.fields.get(name));
