@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::civil::Date;
 use retrial_history::{Content, Field};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -144,19 +145,33 @@ pub(crate) fn is_unmistakable(word: &str) -> bool {
     has_digit(word) && (shortest..=MAX_LENGTH).contains(&word.len())
 }
 
-/// True for a part of an RFC 3339 time, and for a Unix time from 2023 to 2033. A program may read the same time from its
+/// True for a part of an RFC 3339 time, and for any other word that has a [`time`]. A program may read the same time from its
 /// own clock, while it works on another input.
 pub(crate) fn is_time(word: &str) -> bool {
-    let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    let is_unix =
-        is_number(word) && [10, 13, 16, 19].contains(&word.len()) && ("17".."20").contains(&word);
-    let is_date = matches!(word.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..])
+    time(word).is_some() || word.strip_suffix('Z').is_some_and(is_number)
+}
+
+fn is_number(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Returns the seconds since 1970 of a word that is a Unix time from 2023 to 2033 in any unit, or a date of ISO 8601. Colons end a
+/// word, so the extended format has at most the hour.
+pub(crate) fn time(word: &str) -> Option<f64> {
+    if is_number(word) && [10, 13, 16, 19].contains(&word.len()) && ("17".."20").contains(&word) {
+        return word[..10].parse().ok();
+    }
+    let is_extended = matches!(word.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..])
         && word.split(['-', 'T']).all(is_number);
-    // The basic format of ISO 8601, with or without its `T`, in seconds or milliseconds.
+    // With or without its `T`, in seconds or milliseconds.
     let is_basic = ("2020".."2040").contains(&word)
-        && word.split('T').all(is_number)
+        && word.trim_end_matches('Z').split('T').all(is_number)
         && [14, 17].contains(&word.bytes().filter(u8::is_ascii_digit).count());
-    is_unix || is_date || is_basic || word.strip_suffix('Z').is_some_and(is_number)
+    let digits = (is_extended || is_basic).then(|| word.replace(['-', 'T'], ""))?;
+    let part = |at: usize| digits.get(at..at + 2).and_then(|two| two.parse().ok()).unwrap_or(0);
+    let date = Date::new(digits.get(..4)?.parse().ok()?, part(4), part(6)).ok()?;
+    let clock = [8, 10, 12].into_iter().fold(0.0, |sum, at| 60.0 * sum + f64::from(part(at)));
+    Some(date.duration_since(Date::constant(1970, 1, 1)).as_secs_f64() + clock)
 }
 
 pub(crate) fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {

@@ -9,15 +9,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::civil::DateTime;
-
 use super::{
     hints::{has_time, is_binary},
     rerun::Rerun,
     templates::Example,
 };
 use crate::judge::{
-    ids::{has_digit, is_time},
+    ids::{self, has_digit, time},
     ledger::Write,
     serial::SerialRun,
     template::{Fields, MASKED, increment, is_null, words},
@@ -45,7 +43,8 @@ pub(super) fn hiding_work<'r>(
             let (value, own_marks) = (&example.fields[name], words(marks));
             for (at, word) in words(value).into_iter().enumerate() {
                 let is_masked = marks == MASKED || own_marks.get(at) == Some(&MASKED);
-                if is_masked && (is_binary(name) || has_time(value) || number(word).is_some()) {
+                let is_time = has_time(value) || seconds(word).is_some();
+                if is_masked && (is_binary(name) || is_time || number(word).is_some()) {
                     all.entry((name, at)).or_default().push((example, word));
                 }
             }
@@ -83,8 +82,8 @@ fn records_change<'r>(
         let last = example.observed.write;
         let mut values = history(run, last).remove(&place).unwrap_or_default();
         values.retain(|(_, word)| !is_null(word));
-        if has_time(word) {
-            return accumulates(&values, seconds);
+        if has_time(word) || seconds(word).is_some() {
+            return accumulates(&times(&values));
         }
         let [earlier @ .., _] = &values[..] else { return false };
         let other =
@@ -92,7 +91,9 @@ fn records_change<'r>(
         let is_fraction =
             |(_, word): &(u64, &str)| number(word).is_some_and(|(_, value)| value.fract() != 0.0);
         let is_measured = values.iter().all(is_fraction)
-            && !accumulates(&values, |word| Some(number(word)?.1))
+            && !accumulates(&Vec::from_iter(
+                values.iter().filter_map(|(at, word)| Some((*at, number(word)?.1))),
+            ))
             && !is_still_changing(run, &values);
         !earlier.is_empty()
             && (is_binary(place.0) || !is_generated(word, earlier, other.unwrap_or(word)))
@@ -114,25 +115,39 @@ fn is_generated(last: &str, earlier: &[(u64, &str)], other: &str) -> bool {
 
 /// True if the [`changes`] of a word add up to two of its largest steps, and differ from the elapsed seconds by more than one step.
 /// A measurement stays within about one step of its first value, and a time or an uptime within one step of the clock.
-fn accumulates(changes: &[(u64, &str)], parse: impl Fn(&str) -> Option<f64>) -> bool {
-    let parsed = changes.iter().filter_map(|(at, word)| Some((*at as f64 / 1e9, parse(word)?)));
-    let values = Vec::from_iter(parsed);
-    let [(since, first), .., (until, last)] = values[..] else { return false };
+fn accumulates(values: &[(u64, f64)]) -> bool {
+    let [(since, first), .., (until, last)] = *values else { return false };
     let largest = values.windows(2).map(|pair| (pair[1].1 - pair[0].1).abs()).fold(0.0, f64::max);
     // Two equal steps may add up to a little less after rounding.
-    (last - first).abs() > 1.99 * largest && (last - first - (until - since)).abs() > largest
+    (last - first).abs() > 1.99 * largest
+        && (last - first - (until - since) as f64 / 1e9).abs() > largest
 }
 
-/// Returns the seconds since 1970 of a date, or of a Unix time in any unit.
-fn seconds(word: &str) -> Option<f64> {
-    if let Ok(date) = word.trim_end_matches('Z').parse::<DateTime>()
-        && word.contains('-')
-    {
-        return Some(date.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0)).as_secs_f64());
+/// Returns the seconds of the time in a word: since 1970 or, for a time of day without its date, since midnight.
+pub(super) fn seconds(word: &str) -> Option<f64> {
+    let parts = Vec::from_iter(word.split(':'));
+    let two = |digits: Option<&str>| digits.filter(|own| has_digit(own))?.parse::<f64>().ok();
+    let clock = (1..parts.len()).find_map(|at| {
+        let hour = two(parts[at - 1].get(parts[at - 1].len().checked_sub(2)?..))?;
+        let second = two(parts.get(at + 1).and_then(|own| own.get(..2))).unwrap_or(0.0);
+        Some((hour, 60.0 * two(parts[at].get(..2))? + second))
+    });
+    match (ids::words(word).find_map(time), clock) {
+        // The word of the date has the hour.
+        (Some(date), clock) => Some(date + clock.map_or(0.0, |(_, rest)| rest)),
+        (None, clock) => clock.map(|(hour, rest)| 3600.0 * hour + rest),
     }
-    let digits =
-        word.split('.').next().filter(|whole| is_time(whole) && whole.starts_with('1'))?.len();
-    Some(word.parse::<f64>().ok()? / 10f64.powi(digits as i32 - 10))
+}
+
+/// Returns the [`seconds`] of some [`changes`]. A time of day goes on counting after midnight.
+fn times(changes: &[(u64, &str)]) -> Vec<(u64, f64)> {
+    const DAY: f64 = 86_400.0;
+    let mut all = Vec::<(u64, f64)>::new();
+    for (at, own) in changes.iter().filter_map(|(at, word)| Some((*at, seconds(word)?))) {
+        let previous = all.last().filter(|_| own < DAY).map_or(own, |(_, previous)| *previous);
+        all.push((at, own + DAY * ((previous - own) / DAY).round()));
+    }
+    all
 }
 
 /// Returns the places of an entry to which a timer keeps giving new values. Both serial runs may be equally long, so their final
