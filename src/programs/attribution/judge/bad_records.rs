@@ -6,10 +6,10 @@
 //!
 //! The other comparisons leave out exactly the writes that are for a bad record, so each write is accounted for once.
 
-use std::cell::LazyCell;
+use std::{cell::LazyCell, collections::BTreeMap};
 
 use retrial_history::{Change, Field, Medium};
-use retrial_plan::{Irregularity, Occasion};
+use retrial_plan::{CausedOutput, Irregularity, Occasion};
 
 use crate::judge::{
     Judge,
@@ -111,7 +111,11 @@ impl Judge<'_> {
             items.iter().filter(|item| item.named.is_empty() || item.named.contains(&work));
         match spec.destinations.get(&output.destination) {
             Some(destination) => {
-                own.all(|item| is_permitted(item) || self.passes_on(destination, write, item, work))
+                let is_reached = self.caused_by_similar(destination, work).next().is_some();
+                own.all(|item| {
+                    is_permitted(item)
+                        || (is_reached && self.passes_on(destination, write, item, work))
+                })
             }
             None => is_usual || self.is_dead_letter(write, work) || own.all(is_permitted),
         }
@@ -153,18 +157,11 @@ impl Judge<'_> {
         item: &Item,
         work: InputIndex,
     ) -> bool {
-        let (inputs, sample) = (&self.ledger.inputs, self.class(work).extra(self.plan));
-        let is_usual = |other: &InputIndex| {
-            !self.ledger.is_unspecified(*other) && self.class(*other).extra(self.plan) == sample
-        };
+        let (inputs, nearest) = (&self.ledger.inputs, self.most_similar(work));
         let is_own = item.named.iter().all(|named| *named == work);
-        let Some(usual) = (0..inputs.len()).find(is_usual).filter(|_| is_own) else {
-            return false;
-        };
-        let variations = Variations::between(&inputs[usual], &inputs[work]);
-        // It need not owe that: its id may be too short to show, or only some records may cause it.
-        let sample = Some(sample.sample(self.plan));
-        destination.templates.iter().filter(|cause| cause.sample == sample).any(|cause| {
+        let Some(usual) = nearest.first().filter(|_| is_own) else { return false };
+        let variations = Variations::between(&inputs[*usual], &inputs[work]);
+        self.caused_by_similar(destination, work).any(|cause| {
             let expected = instantiate(&cause.content, inputs[work].slots());
             let different = differences(&item.fields, &expected);
             item.fields.keys().chain(expected.keys()).all(|name| {
@@ -178,6 +175,41 @@ impl Judge<'_> {
                 }
             })
         })
+    }
+
+    /// Returns the outputs of a bad record's sample at a destination. One that only some records cause, such as a refund, is among
+    /// them only if all of the most similar records cause it.
+    fn caused_by_similar<'d>(
+        &self,
+        destination: &'d Destination,
+        work: InputIndex,
+    ) -> impl Iterator<Item = &'d CausedOutput> {
+        let (sample, similar) =
+            (self.class(work).sample(self.plan), LazyCell::new(move || self.most_similar(work)));
+        let caused = destination.templates.iter().enumerate().filter(move |(template, cause)| {
+            let owes = |other: &InputIndex| {
+                self.owed(destination, *other)
+                    .any(|(_, own)| own.is_named && own.template == *template)
+            };
+            cause.sample.as_ref().is_none_or(|own| *own == sample)
+                && (cause.times != Some(0) || (!similar.is_empty() && similar.iter().all(owes)))
+        });
+        caused.map(|(_, cause)| cause)
+    }
+
+    /// Returns the usual records of a bad one's sample that share the most words with it.
+    fn most_similar(&self, work: InputIndex) -> Vec<InputIndex> {
+        let (inputs, sample) = (&self.ledger.inputs, self.class(work).extra(self.plan));
+        let mut by_shared = BTreeMap::<_, Vec<_>>::new();
+        for (other, input) in inputs.iter().enumerate() {
+            if !self.ledger.is_unspecified(other) && self.class(other).extra(self.plan) == sample {
+                let slots = input.slots().iter();
+                let shared =
+                    slots.filter(|(slot, word)| inputs[work].slots().get(*slot) == Some(word));
+                by_shared.entry(shared.count()).or_default().push(other);
+            }
+        }
+        by_shared.into_values().next_back().unwrap_or_default()
     }
 
     /// True if each field of an item is from a malformed record. Where the usual output is an envelope around its record, that one
