@@ -8,7 +8,12 @@ use retrial_plan::Action;
 use super::{patches, subject::Subject};
 use crate::{
     fold::turns::{Turn, turn},
-    judge::{Eligible, ids::InputIndex, ledger::unmirrored, template::contrast},
+    judge::{
+        Eligible,
+        ids::InputIndex,
+        ledger::{Rejection, unmirrored},
+        template::contrast,
+    },
     recording::Observation,
 };
 
@@ -100,11 +105,10 @@ impl Subject {
                 .get(&output.destination)
                 .is_some_and(|destination| destination.asked.is_some());
             if self.is_permanent(error) && !is_asked {
-                let rejection = &mut self.ledger.inputs[work].rejection;
-                rejection
-                    .get_or_insert_with(|| (output.destination.clone(), Vec::new()))
-                    .1
-                    .extend(effects);
+                let (by, receipt) =
+                    (output.destination.clone(), self.in_hand(work, &output.by).receipt);
+                let first = Rejection { by, event: event.id, receipt, effects: Vec::new() };
+                self.ledger.inputs[work].rejection.get_or_insert(first).effects.extend(effects);
                 self.waive(work, event, output);
             }
         }

@@ -118,8 +118,7 @@ impl Subject {
         let mut own = excused.flat_map(|(_, input)| ledger.named_in(&input.content));
         let input = own.find_map(|work| {
             let input = &ledger.inputs[work];
-            let lacks = self.owed(work).iter().any(|effect| input.count(*effect) == 0);
-            (lacks && input.diverted_to.is_none()).then_some(input)
+            (self.is_incomplete(work) && input.diverted_to.is_none()).then_some(input)
         })?;
         let has_replies = (0..ledger.inputs.len()).any(|work| ledger.is_reply(work));
         has_replies.then(|| format!("{} has given up its work on {input}, and no serial run shows what is owed then. Leave out this fault with `retrial check --skip`", other.name))

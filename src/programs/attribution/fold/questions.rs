@@ -14,7 +14,7 @@ use crate::{
         Judge,
         doubtful::Doubt,
         ids::InputIndex,
-        ledger::{Assumption, Origin, Write},
+        ledger::{Assumption, Origin, Rejection, Write},
         spec::Destination,
     },
     propose::looks_like_work,
@@ -80,7 +80,7 @@ impl<'q> Questions<'q> {
             question.what += match doubt {
                 Doubt::Further => "",
                 Doubt::OfBadRecord => ", for a record that is malformed, has an unusual field, or lacks its key or value",
-                Doubt::AfterAlternative => ", after its record was put aside",
+                Doubt::AfterAlternative => ", after its record was put aside or rejected for good",
                 Doubt::Reversed => {
                     ", after an output of its record and key that usually follows it"
                 }
@@ -99,8 +99,10 @@ impl<'q> Questions<'q> {
         self.certain.get(&(work, effect)).copied().unwrap_or(0)
     }
 
-    fn is_assumed(&self, work: InputIndex, effect: usize) -> bool {
-        self.assumed.iter().any(|(_, assumed)| (assumed.work, assumed.effect) == (work, effect))
+    /// True if an input has an effect, at least under a proposed patch.
+    fn has(&self, work: InputIndex, effect: usize) -> bool {
+        let mut assumed = self.assumed.iter().map(|(_, assumed)| (assumed.work, assumed.effect));
+        self.count(work, effect) > 0 || assumed.any(|assumed| assumed == (work, effect))
     }
 
     /// Returns the destinations at which an input lacks one of these effects, or has a share in a total.
@@ -142,10 +144,9 @@ impl<'q> Questions<'q> {
             }
             let is_whole = *effect == spec.alternative();
             let lacking = self.lacking(*work, |owed| is_whole || owed == *effect, is_whole);
-            let owed = spec.owed(&self.judge.class(*work));
-            let is_incomplete =
-                is_whole && owed.iter().any(|effect| self.count(*work, *effect) == 0);
-            let is_excused = self.count(*work, spec.alternative()) > 0;
+            let is_certain = |effect| self.count(*work, effect) > 0;
+            let is_incomplete = is_whole && !self.judge.missing(*work, is_certain).is_empty();
+            let is_excused = spec.alternatives().any(is_certain);
             if is_excused || (lacking.is_empty() && !is_incomplete) {
                 let is_open = !Doubt::Further.is_waived(self.judge, &write.output.destination);
                 return is_open.then(|| self.unexpected(write, answer.clone()));
@@ -173,12 +174,11 @@ impl<'q> Questions<'q> {
             }
             Origin::Placed(..) => true,
         };
+        let has = |effect| self.has(work, effect);
         is_due
-            && !self.judge.ledger.is_waived(work)
             && input.diverted_to.is_none()
-            && owed
-                .iter()
-                .all(|effect| self.count(work, *effect) > 0 || self.is_assumed(work, *effect))
+            && !self.judge.has_other_outcome(work, has)
+            && self.judge.missing(work, has).is_empty()
     }
 
     /// Asks about the outputs with a proposed waiver that a complete input lacks, or has twice.
@@ -208,23 +208,17 @@ impl<'q> Questions<'q> {
     /// Asks about the further outputs that an input lacks, after a service has rejected one of them for good.
     fn of_rejection(&self, work: InputIndex) -> Option<Asked> {
         let input = &self.judge.ledger.inputs[work];
-        let (by, rejected) = input.rejection.as_ref()?;
-        let lacking = self.lacking(work, |effect| !rejected.contains(&effect), false);
-        let alternative = self.judge.spec.alternative();
-        let is_excused = self.judge.spec.setup.contract.permits_rejection_by(by)
-            || self.count(work, alternative) > 0
-            || self.is_assumed(work, alternative);
-        if is_excused || lacking.is_empty() {
+        let (Rejection { by, .. }, outcome) =
+            input.rejection.as_ref().zip(self.judge.after_rejection(work))?;
+        if self.judge.has_other_outcome(work, |effect| self.has(work, effect)) {
             return None;
         }
+        let lacking = self.lacking(work, |effect| outcome.contains(&effect), false);
         let what = format!(
             "{by} rejected {input} for good, and it lacks an output at {} too",
             lacking.join(" and ")
         );
-        let reason = "the record's other work depends on this call".into();
-        let name = format!("{}{by}", ContractPlan::REJECTION_BY);
-        let answer =
-            super::patches::permit_line(&name, &Alternative { reason, ..Alternative::default() });
+        let answer = rejection_line(by);
         Some((Some(input.event), self.ask(Deviation::Shortfall, lacking, what, answer)))
     }
 
@@ -347,6 +341,13 @@ pub(crate) fn waiver_line(doubt: Doubt, output: &str) -> String {
         Doubt::Reversed => "any will do",
     };
     Question::waiver(&doubt.waiver(output), reason)
+}
+
+/// Returns the line of a contract under which a record owes nothing more once this output is rejected for good.
+pub(crate) fn rejection_line(by: &str) -> String {
+    let reason = "the record's other work depends on this call".into();
+    let name = format!("{}{by}", ContractPlan::REJECTION_BY);
+    super::patches::permit_line(&name, &Alternative { reason, ..Alternative::default() })
 }
 
 /// Returns the question about a destination whose waiver is proposed for this reason.

@@ -6,7 +6,7 @@ use retrial_history::{Change, Deviation, Medium, Output, ProgramEvent, Question,
 
 use super::subject::{Role, Subject};
 use crate::{
-    fold::questions::{Questions, waiver_line, waiver_question},
+    fold::questions::{Questions, rejection_line, waiver_line, waiver_question},
     judge::{
         declared::{Declared, is_removal},
         doubtful::{Doubt, doubtful},
@@ -82,7 +82,7 @@ impl Subject {
         let mut questions = Questions::new(judge, &self.name, logs).all(&doubtful);
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
         let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
-        for (destination, Finding { deviation, what, write, unless }) in
+        for (destination, Finding { deviation, mut what, write, unless }) in
             findings.into_iter().flatten().chain(variables::check(&remains))
         {
             let output = destination.name.clone();
@@ -112,6 +112,10 @@ impl Subject {
                             propose::mask_line(&output, &destination.layout.mask, &fields)
                         }
                         Excuse::BadRecord => waiver_line(Doubt::OfBadRecord, &output),
+                        Excuse::Rejection(by) => {
+                            what = format!("{by} rejected a record for good, and {what}");
+                            rejection_line(&by)
+                        }
                     };
                     let what = format!("{what} at {output}");
                     questions
@@ -163,14 +167,12 @@ impl Subject {
             let first = self.plan.predecessors(producer).last();
             Some((first.map_or(&**producer, String::as_str), *number))
         };
-        let (diverted, others): (Vec<_>, Vec<_>) =
-            (0..inputs.len()).partition(|work| inputs[*work].count(self.spec.alternative()) > 0);
+        let (diverted, others): (Vec<_>, Vec<_>) = (0..inputs.len()).partition(|work| {
+            self.spec.alternatives().any(|effect| inputs[*work].count(effect) > 0)
+        });
         diverted.into_iter().filter(|work| story(*work).is_some()).find_map(|diverted| {
             let mut same = others.iter().copied().filter(|work| story(*work) == story(diverted));
-            let other = same.find(|work| {
-                has_deviated
-                    || self.owed(*work).iter().any(|effect| inputs[*work].count(*effect) == 0)
-            })?;
+            let other = same.find(|work| has_deviated || self.is_incomplete(*work))?;
             Some(format!(
                 "{} was diverted, and no serial run shows what {} owes without it. \
                  Leave out this fault with `retrial check --skip`, \

@@ -194,6 +194,12 @@ impl Subject {
         }
     }
 
+    /// True if an input has none of its outcomes so far.
+    pub(super) fn is_incomplete(&self, work: InputIndex) -> bool {
+        let (judge, has) = (self.judge(), |effect| self.ledger.inputs[work].count(effect) > 0);
+        !judge.missing(work, has).is_empty() && !judge.has_other_outcome(work, has)
+    }
+
     /// Returns the number of an input if it is a request of this caller, or an item.
     pub(super) fn request(&self, work: InputIndex) -> Option<u64> {
         let Origin::Numbered(of, number) = &self.ledger.inputs[work].origin else { return None };

@@ -57,14 +57,24 @@ pub(crate) struct Input {
     pub repetitions: Vec<(Content, Slots)>,
     /// True if it is a request that has been accepted.
     pub is_accepted: bool,
-    /// The destination that has rejected it for good, with the effects that it has rejected.
-    pub rejection: Option<(Arc<str>, Vec<usize>)>,
+    pub rejection: Option<Rejection>,
     /// The deliveries of a record and of its copies, in order.
     pub receipts: Vec<Receipt>,
     /// How often each effect exists.
     pub counts: BTreeMap<usize, usize>,
     /// The first destination to which it was diverted.
     pub diverted_to: Option<Arc<str>>,
+}
+
+/// The first rejection of an input's output that asks for no retry.
+pub(crate) struct Rejection {
+    /// The destination.
+    pub by: Arc<str>,
+    pub event: EventId,
+    /// An index into the input's receipts.
+    pub receipt: Option<usize>,
+    /// All outputs that were rejected.
+    pub effects: Vec<usize>,
 }
 
 /// Writes `orders-0@3`, or `request 3`.

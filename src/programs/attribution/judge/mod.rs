@@ -10,7 +10,7 @@
 //! 4. Nothing else counts. What belongs to no record is compared by its number or its final value (`totals`). What is left
 //!    then is `unexpected`, and never passes.
 //!
-//! A record is complete if each output that it owes counts once, or if an alternative does.
+//! A record is complete if it has one of its permitted `outcomes`.
 //!
 //! That is sound because an id is a value of one record alone, so only work on that record can have written it. Each output
 //! counts for at most one owed output of a record, so a loss leaves one with nothing, a repetition gives one two, and an
@@ -26,6 +26,7 @@
 //! | `ledger` | the inputs and the writes of one group, caller or input |
 //! | `serial`, `retries` | the same of a serial run, without the aborted sends that it retries |
 //! | `spec` | the expected outputs of each record under a contract |
+//! | `outcomes` | the sets of those, and of alternatives, that complete a record |
 //! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
@@ -41,6 +42,7 @@ pub mod intermediate;
 pub mod items;
 pub mod ledger;
 pub mod order;
+mod outcomes;
 pub mod repeats;
 pub mod retries;
 pub mod serial;
@@ -52,6 +54,7 @@ pub mod unexpected;
 pub mod variables;
 mod variations;
 
+use indexmap::IndexMap;
 use retrial_history::{Change, Field, Medium, Output, Standing};
 use retrial_plan::{Alternative, Occasion, Plan, ProducerPlan};
 
@@ -277,6 +280,19 @@ impl Judge<'_> {
         }
     }
 
+    /// Returns the effects of the outputs of an input that an item equals, apart from a further mask.
+    fn equal(
+        &self,
+        destination: &Destination,
+        item: &Item,
+        work: InputIndex,
+        mask: &[String],
+    ) -> impl Iterator<Item = usize> {
+        let owed = self.owed(destination, work);
+        owed.filter(move |(_, owed)| self.is_equal(destination, owed, item, work, mask))
+            .map(|(effect, _)| effect)
+    }
+
     /// Returns how often the entry of a write had an effect before it.
     pub fn held(&self, write: &Write, work: InputIndex, effect: usize) -> usize {
         let held =
@@ -294,11 +310,8 @@ impl Judge<'_> {
         reading: &mut Reading,
     ) -> Option<usize> {
         let destination = self.spec.destinations.get(&write.output.destination)?;
-        let equal = self
-            .owed(destination, work)
-            .filter(|(_, owed)| self.is_equal(destination, owed, item, work, mask));
         // Equal outputs count in turn. What the entry held before this write is replaced by it.
-        let effect = equal.map(|(effect, _)| effect).min_by_key(|effect| {
+        let effect = self.equal(destination, item, work, mask).min_by_key(|effect| {
             let new = reading.effects.iter().filter(|new| **new == (work, *effect)).count();
             self.ledger.inputs[work].count(*effect) + new - self.held(write, work, *effect)
         })?;
@@ -437,36 +450,23 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns the inputs whose output a destination has rejected, each with the effects that it would have been.
-    pub fn rejected(&self, output: &Output) -> Vec<(InputIndex, Vec<usize>)> {
-        let caused = self.spec.destinations.get(&output.destination);
-        let mut all =
-            caused.map(|destination| self.rejected_at(destination, output)).unwrap_or_default();
-        let entry = self.spec.declared.iter().rfind(|entry| entry.is_match(output));
-        for work in entry.and_then(|entry| self.inputs_of(entry, output).ok()).unwrap_or_default() {
-            if all.iter().all(|(known, _)| *known != work) {
-                all.push((work, Vec::new()));
+    /// Returns the inputs whose output a destination has rejected, each with the outputs in `causes` that it would have been.
+    pub fn rejected(&self, output: &Output) -> IndexMap<InputIndex, Vec<usize>> {
+        let mut all = IndexMap::<_, Vec<_>>::new();
+        if let Some(destination) = self.spec.destinations.get(&output.destination) {
+            for item in
+                destination.layout.items(&output.content, &|field| self.ledger.ids.find_in(field))
+            {
+                for work in self.owners(destination, &item) {
+                    all.entry(work).or_default().extend(self.equal(destination, &item, work, &[]));
+                }
             }
         }
+        let entries = self.spec.declared.iter().filter(|entry| entry.is_match(output));
+        for work in entries.flat_map(|entry| self.inputs_of(entry, output)).flatten() {
+            all.entry(work).or_default();
+        }
         all
-    }
-
-    fn rejected_at(
-        &self,
-        destination: &Destination,
-        output: &Output,
-    ) -> Vec<(InputIndex, Vec<usize>)> {
-        let items =
-            destination.layout.items(&output.content, &|field| self.ledger.ids.find_in(field));
-        let all = items.iter().flat_map(|item| {
-            self.owners(destination, item).into_iter().map(move |work| {
-                let equal = self
-                    .owed(destination, work)
-                    .filter(|(_, owed)| self.is_equal(destination, owed, item, work, &[]));
-                (work, equal.map(|(effect, _)| effect).collect())
-            })
-        });
-        all.collect()
     }
 }
 

@@ -11,14 +11,14 @@ use crate::judge::{
     unexpected::Remains,
 };
 
-/// Returns the usual outputs that a delivery has caused after its alternative, for a record that has remained incomplete.
+/// Returns the usual outputs that a delivery has caused after its alternative or its rejection, for a record that has remained incomplete.
 ///
 /// An alternative ends the work on its record, so it permits only what was done until then. An order that is shipped after its
-/// charge went to a dead-letter topic is neither of its two outcomes.
+/// charge went to a dead-letter topic, or was declined, may be neither of its two outcomes.
 pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
     let judge @ Judge { spec, ledger, .. } = remains.judge;
     let is_incomplete = |work: InputIndex| {
-        spec.owed(&judge.class(work)).iter().any(|effect| ledger.inputs[work].count(*effect) == 0)
+        !judge.missing(work, |effect| ledger.inputs[work].count(effect) > 0).is_empty()
     };
     // The inputs that were put aside, each with its latest delivery then.
     let (mut diverted, mut later) = (BTreeMap::new(), Vec::new());
@@ -33,9 +33,13 @@ pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
             .flat_map(|item| &item.named)
             .map(|work| (*work, ledger.inputs[*work].receipts.len().checked_sub(1)));
         let mut own = usual.iter().map(|matched| (matched.work, matched.receipt)).chain(entries);
+        let has_ended = |work: InputIndex, receipt| {
+            let rejection = ledger.inputs[work].rejection.as_ref();
+            diverted.get(&work) == Some(&receipt)
+                || rejection.is_some_and(|own| own.event < write.event && own.receipt == receipt)
+        };
         if spec.required().any(|destination| destination.name == write.output.destination)
-            && own
-                .any(|(work, receipt)| diverted.get(&work) == Some(&receipt) && is_incomplete(work))
+            && own.any(|(work, receipt)| has_ended(work, receipt) && is_incomplete(work))
         {
             later.push(write);
         }

@@ -3,7 +3,10 @@
 //! A total shows only the balance, so a loss and a duplicate in one trial can cancel out. The verdict says so. A record that is
 //! not owed excuses its own share of a total, which the serial run shows, and no more.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use retrial_history::{Change, Content, Deviation, EventId, Field, RecordId};
 use retrial_plan::Irregularity::{Malformed, Tombstone};
@@ -30,7 +33,7 @@ use crate::{
 };
 
 /// The topic of each record that has been sent.
-pub(crate) type Sent = HashMap<RecordId, std::sync::Arc<str>>;
+pub(crate) type Sent = HashMap<RecordId, Arc<str>>;
 
 /// A difference from the serial run.
 pub(crate) struct Finding {
@@ -49,6 +52,8 @@ pub(crate) enum Excuse {
     Mask(Vec<String>),
     /// A bad record may cause what any other does.
     BadRecord,
+    /// A record has no share once this output is rejected for good.
+    Rejection(Arc<str>),
 }
 
 impl Finding {
@@ -100,10 +105,24 @@ impl Totals<'_> {
             let what = "its total is known only for the producers' `records`. Let the `send` steps send exactly those";
             return vec![Finding::new(None, what, None)];
         }
-        let mut findings = match &destination.entries {
-            Some(entries) => self.compare_entries(entries),
-            None => self.leftovers().into_iter().chain(self.count()).collect(),
+        let compare = |excused: &BTreeSet<&Class>| match &destination.entries {
+            Some(entries) => self.compare_entries(entries, excused),
+            None => self.leftovers().into_iter().chain(self.count(excused)).collect(),
         };
+        // What differs only if rejected records owe their shares is a question.
+        let (mut excused, rejected) = self.excused();
+        let mut findings = compare(&excused);
+        if let Some(by) = rejected.values().next().filter(|_| !findings.is_empty()) {
+            excused.extend(rejected.keys());
+            let lenient = compare(&excused);
+            findings.retain(|own| {
+                own.unless.is_none() && lenient.iter().all(|other| other.what != own.what)
+            });
+            findings
+                .iter_mut()
+                .for_each(|own| own.unless = Some(Excuse::Rejection(Arc::clone(by))));
+            findings.extend(lenient);
+        }
         if destination.asked.is_some()
             || Doubt::OfBadRecord.is_waived(self.judge, &destination.name)
         {
@@ -139,19 +158,30 @@ impl Totals<'_> {
         Remains { judge: self.judge, of: self.name, logs: self.logs }
     }
 
-    /// Returns the inputs whose share of a total may be missing: they were diverted, or were never owed.
-    fn excused(&self) -> BTreeSet<&Class> {
-        let (effects, Judge { spec, ledger, .. }) = (self.remains().effects(), self.judge);
-        let excused = spec.reached.keys().filter(|class| {
-            let (Class::Generated(..), work) = (class, self.judge.work(class)) else {
-                return false;
-            };
-            let is_diverted = work.is_some_and(|work| {
-                effects.contains(&(work, spec.alternative())) || ledger.is_waived(work)
-            });
-            !self.is_unsent(class) && (is_diverted || !self.remains().is_owed(class))
-        });
-        excused.collect()
+    /// Returns the inputs whose share of a total may be missing: they were put aside, were never owed, or this destination has
+    /// rejected them. Also returns those that another has rejected, each with that.
+    fn excused(&self) -> (BTreeSet<&Class>, BTreeMap<&Class, &Arc<str>>) {
+        let (effects, judge @ Judge { spec, ledger, .. }) = (self.remains().effects(), self.judge);
+        let (mut excused, mut rejected) = (BTreeSet::new(), BTreeMap::new());
+        let generated = spec.reached.keys().filter(|class| matches!(class, Class::Generated(..)));
+        for class in generated.filter(|class| !self.is_unsent(class)) {
+            let work = judge.work(class);
+            let by = work.and_then(|work| Some(&ledger.inputs[work].rejection.as_ref()?.by));
+            // The final logs require no record that was rejected.
+            let is_owed =
+                self.remains().is_owed(class) || work.is_some_and(|work| ledger.is_waived(work));
+            if !is_owed
+                || by == Some(&self.destination.name)
+                || work.is_some_and(|work| {
+                    judge.is_put_aside(work, |effect| effects.contains(&(work, effect)))
+                })
+            {
+                excused.insert(class);
+            } else {
+                rejected.extend(by.map(|by| (class, by)));
+            }
+        }
+        (excused, rejected)
     }
 
     /// Reports a write that no record owes, unless the contract waives it.
@@ -225,9 +255,9 @@ impl Totals<'_> {
                 && item.fields.iter().all(is_usual))
     }
 
-    fn count(&self) -> Vec<Finding> {
+    fn count(&self, excused: &BTreeSet<&Class>) -> Vec<Finding> {
         let Totals { judge, destination, .. } = *self;
-        let (remains, excused) = (self.remains(), self.excused());
+        let remains = self.remains();
         let (mut findings, mut found) = (Vec::new(), BTreeMap::<_, Vec<EventId>>::new());
         let is_total = |item: &Item| {
             repeated(&judge.ledger.inputs, |work| judge.class(work), destination, item).is_some()
@@ -286,7 +316,7 @@ impl Totals<'_> {
         findings
     }
 
-    fn compare_entries(&self, entries: &[Entry]) -> Vec<Finding> {
+    fn compare_entries(&self, entries: &[Entry], excused: &BTreeSet<&Class>) -> Vec<Finding> {
         let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
         let actual = ledger.entries(&destination.name).into_iter().map(|writes| -> Versions<'_> {
             let counted = writes.into_iter().filter(|write| write.copies(self.logs) > 0);
@@ -327,7 +357,7 @@ impl Totals<'_> {
                     .is_none_or(|fields| key().any(|(name, own)| fields.get(name) != Some(own)))
             });
         }
-        let (excused, unspecified, mut findings) = (self.excused(), self.unspecified(), Vec::new());
+        let (unspecified, mut findings) = (self.unspecified(), Vec::new());
         for (entry, found) in self.pair(unmatched, &mut actual) {
             // A repeated or an excused record shifts the elements of a list, so an explanation takes that as one value.
             let entry = &Vec::from_iter(
@@ -341,7 +371,7 @@ impl Totals<'_> {
                 .collect();
             let (what, added) = match (last(&found), goal(entry)) {
                 (None, None) => continue,
-                (value, goal) if value != goal && self.is_explained(entry, value, &excused, 0) => {
+                (value, goal) if value != goal && self.is_explained(entry, value, excused, 0) => {
                     continue;
                 }
                 (Some(value), Some(goal)) => {
@@ -356,7 +386,7 @@ impl Totals<'_> {
                 (None, Some(goal)) => (format!("`{}` is missing", quoted(goal)), Vec::new()),
             };
             let write = found.last().map(|(write, _)| write.event);
-            if unspecified > 0 && self.is_explained(entry, last(&found), &excused, unspecified) {
+            if unspecified > 0 && self.is_explained(entry, last(&found), excused, unspecified) {
                 findings.push(Finding::of_bad_record(what, write));
                 continue;
             }
@@ -372,7 +402,7 @@ impl Totals<'_> {
                 }
                 continue;
             };
-            let growths = beyond.iter().map(|name| self.growth(entry, &found, name, &excused));
+            let growths = beyond.iter().map(|name| self.growth(entry, &found, name, excused));
             let growths: Option<Vec<_>> = growths.collect();
             findings.push(finding(surplus(growths.is_some()), Vec::new()));
             if growths.is_some_and(|all| all.contains(&Growth::Unexplained)) {

@@ -93,9 +93,7 @@ impl<'r> Remains<'r> {
                 })
                 || repeated(&ledger.inputs, |work| judge.class(work), destination, item).is_some();
             if !destination.effects(&class).all(has) {
-                let is_lost = self.is_owed(&class)
-                    && !ledger.is_waived(work)
-                    && !spec.alternatives().any(has);
+                let is_lost = self.is_owed(&class) && !judge.has_other_outcome(work, has);
                 return match difference.filter(|fields| !fields.is_empty()) {
                     Some(fields) if is_lost && !is_permitted => {
                         Leftover::Wrong(fields.into_keys().collect())
