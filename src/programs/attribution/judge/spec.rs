@@ -117,6 +117,8 @@ pub(crate) struct Expected {
 #[derive(Clone)]
 pub(crate) struct SerialOutput {
     pub work: InputIndex,
+    /// The virtual time of its write, in nanoseconds.
+    pub at: u64,
     /// The number of its entry, if those are compared by their final values.
     pub entry: Option<usize>,
     pub item: Item,
@@ -563,8 +565,8 @@ fn describe_first(cause: &CausedOutput, matches: &[SerialOutput]) -> Option<Stri
 
 fn describe_unchanged(name: &str) -> String {
     format!(
-        "nearly all records leave the entries of {name} as they were, apart from masked values, so a lost write would not show. Pass samples that \
-         change them"
+        "nearly all records leave the entries of {name} as they were, apart from masked values, so a lost write would not show. If records should \
+         change them, pass samples that do"
     )
 }
 
@@ -666,6 +668,7 @@ impl Destination {
                         .map(|(name, value)| (name.clone(), template::abridged(value)));
                     matches[template].push(SerialOutput {
                         work,
+                        at: output.write.at,
                         entry: output.entry.as_ref().map(|(index, _)| *index),
                         item: output.item.clone(),
                         fields: abridged.collect(),
@@ -945,7 +948,7 @@ impl Destination {
             let part = if template::words(pattern).len() > 1 { "a part of " } else { "" };
             match template::has_mask(pattern) {
                 true => Some(format!("{part}{name}")),
-                false => pattern.contains("{$").then(|| format!("{part}{name} (a unique id)")),
+                false => pattern.contains("{$").then(|| format!("{part}{name} (a generated id)")),
             }
         });
         match &self.asked {

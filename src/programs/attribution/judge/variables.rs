@@ -39,6 +39,8 @@ struct Binding<'r> {
     destination: &'r Destination,
     /// True if the store has generated it.
     is_incidental: bool,
+    /// True if its write has this one leaf for all of its records, like the id of a batch.
+    is_common: bool,
 }
 
 /// Where an output has a variable: its position in the serial run, its template, the field, and the number within that.
@@ -55,6 +57,9 @@ pub(crate) fn is_random(value: &str) -> bool {
     })
 }
 
+/// The owners of one value, each with the places in which it has that.
+type Owners<'b, 'r> = BTreeMap<Owner, Vec<&'b Binding<'r>>>;
+
 /// Returns the writes that break those rules. An id may be meant to be unique in one process only, and two sequences may agree
 /// by chance. So most are only questions.
 pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)> {
@@ -67,9 +72,13 @@ pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)
         findings.push((binding.destination, finding.unless_masked(mask)));
     };
     for (variable, owners) in bindings(remains) {
-        let (mut firsts, mut lengths) = (BTreeMap::new(), Vec::new());
+        let mut values = BTreeMap::<&str, Owners<'_, '_>>::new();
         for (owner, places) in &owners {
-            let all = places.values().flatten();
+            let mut all = places.values().flatten();
+            // An entry has had the value, even if it is overwritten by now.
+            for own in all.clone().filter(|own| matches!(owner, Owner::Entry(_)) || exists(own)) {
+                values.entry(&own.value).or_default().entry(*owner).or_default().push(own);
+            }
             if let Owner::Record(work) = owner
                 && let Some(binding @ Binding { value, write, .. }) =
                     dangling(places, exists, remains)
@@ -78,49 +87,44 @@ pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)
                     "the outputs of {} disagree about {{${variable}}}: another lacks the {value} in `{}`",
                     remains.judge.ledger.inputs[*work], write.output.content
                 );
-                report(
-                    binding,
-                    what,
-                    all.clone().any(|own| own.is_incidental || is_random(&own.value)),
-                );
-            }
-            lengths.extend(all.clone().map(|own| (own.value.len(), &own.value)));
-            // An entry has had the value, even if it is overwritten by now.
-            let is_entry = matches!(owner, Owner::Entry(_));
-            for binding in all.filter(|own| is_entry || exists(own)) {
-                let (first, other) = *firsts.entry(&binding.value).or_insert((owner, binding));
-                // The records of one write may share the id of their batch.
-                let writes = |owner| {
-                    let all = owners[owner].values().flatten();
-                    BTreeSet::from_iter(
-                        all.filter(|own| own.value == binding.value).map(|own| own.write.event),
-                    )
-                };
-                if first != owner && writes(first).is_disjoint(&writes(owner)) {
-                    let Binding { field, write, .. } = binding;
-                    let (one, other) = (&other.write.output.content, &write.output.content);
-                    let what =
-                        format!("`{one}` and `{other}` have the same generated id in {field}");
-                    report(binding, what, false);
-                }
+                report(binding, what, all.any(|own| own.is_incidental || is_random(&own.value)));
             }
         }
-        // Such as `None`, where a call for an id has failed. The numbers of a sequence merely grow.
-        lengths.sort_unstable();
-        let Some((length, usual)) = lengths.get(lengths.len() / 2) else { continue };
-        for (_, binding @ Binding { value, field, .. }) in firsts.into_values() {
-            let are_numbers = [value, usual].iter().all(|own| own.parse::<u64>().is_ok());
-            let is_id = are_numbers || (is_random(value) && has_digit(value));
-            if 2 * value.len() < *length && !is_id {
-                report(
-                    binding,
-                    format!("{field} is {value}, unlike an id such as {usual},"),
-                    false,
-                );
-            }
+        for (binding, what) in values.values().filter_map(shared).chain(unlike_ids(&values)) {
+            report(binding, what, false);
         }
     }
     findings
+}
+
+/// Describes a value that several owners have, unless it is the id of one batch that has them all.
+fn shared<'b, 'r>(owners: &Owners<'b, 'r>) -> Option<(&'b Binding<'r>, String)> {
+    let batches = owners.values().map(|bindings| {
+        BTreeSet::from_iter(bindings.iter().filter(|own| own.is_common).map(|own| own.write.event))
+    });
+    let common = batches.reduce(|one, other| &one & &other)?;
+    let (first, last) = (owners.values().next()?[0], *owners.values().next_back()?.last()?);
+    (owners.len() > 1 && common.is_empty()).then(|| {
+        let (one, other) = (&first.write.output.content, &last.write.output.content);
+        (last, format!("`{one}` and `{other}` have the same generated id in {}", last.field))
+    })
+}
+
+/// Describes the values that are far shorter than most, such as `None` where a call for an id has failed. The numbers of a
+/// sequence merely grow.
+fn unlike_ids<'b, 'r>(values: &BTreeMap<&str, Owners<'b, 'r>>) -> Vec<(&'b Binding<'r>, String)> {
+    let mut all =
+        Vec::from_iter(values.values().filter_map(|owners| Some(owners.values().next()?[0])));
+    all.sort_by_key(|own| own.value.len());
+    let Some(usual) = all.get(all.len() / 2).map(|own| &own.value) else { return Vec::new() };
+    let unlike = all.iter().filter(|Binding { value, .. }| {
+        let are_numbers = [value, usual].iter().all(|own| own.parse::<u64>().is_ok());
+        2 * value.len() < usual.len() && !are_numbers && !(is_random(value) && has_digit(value))
+    });
+    let describe = |own: &Binding<'_>| {
+        format!("{} is {}, unlike an id such as {usual},", own.field, own.value)
+    };
+    unlike.map(|own| (*own, describe(own))).collect()
 }
 
 /// Returns a value of one variable of one record that refers to nothing.
@@ -167,6 +171,7 @@ fn bindings<'r>(remains: &Remains<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Plac
                         write,
                         destination,
                         is_incidental: item.incidental.contains(field),
+                        is_common: item.envelope.contains(field) || item.named.len() > 1,
                     });
                 }
             }

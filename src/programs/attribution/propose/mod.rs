@@ -239,7 +239,7 @@ fn propose_split(
         }
     }
     state.widen(&mut contract);
-    variables::add(&mut contract, plan, &matches, backlog);
+    variables::add(&mut contract, &matches);
     // Its owner may have replaced a variable with a mask.
     contract.causes.iter_mut().for_each(|cause| keep_masks(cause, &given.causes));
     // A sample's outputs stay in the order of their names, which no timing changes.

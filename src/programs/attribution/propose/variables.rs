@@ -1,18 +1,17 @@
 //! Finds the generated ids in the outputs of a record, and makes variables of their masks.
 //!
-//! Such an id is another for each record. So may be a time, a duration or the id of a poll, as long as records come one by one.
-//! Those stay masked: they look different, or records share them once there is a backlog.
+//! Such an id is another for each record. So may be a time or a duration, which stay masked because they look different. The id of
+//! a poll does not, and neither does an id that collides under load. So both become variables, and the judge asks about them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_plan::{CausedOutput, ContractPlan, Plan, Untested, matches_masked};
+use retrial_plan::{CausedOutput, ContractPlan, Untested};
 
 use super::{hints::has_time, masks::number};
 use crate::judge::{
-    ids::is_time,
+    ids::{is_time, time},
     ledger::last_name,
-    serial::SerialRun,
-    spec::{Destination, SerialOutput},
+    spec::SerialOutput,
     template::{MASKED, map_words, skeleton, words},
     variables::{Owner, is_random},
 };
@@ -32,15 +31,12 @@ struct Place<'m> {
     word: usize,
     is_incidental: bool,
     values: BTreeMap<Owner, &'m str>,
+    /// The seconds from its first write to its last.
+    elapsed: f64,
 }
 
-/// `matches` has the outputs of a serial run, by the index of their cause. `backlog` may cost a further run.
-pub(super) fn add<'r>(
-    contract: &mut ContractPlan,
-    plan: &Plan,
-    matches: &BTreeMap<usize, Vec<SerialOutput>>,
-    backlog: impl Fn() -> &'r SerialRun,
-) {
+/// `matches` has the outputs of a serial run, by the index of their cause.
+pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<SerialOutput>>) {
     let all = matches.iter().flat_map(|(index, own)| places(*index, &contract.causes[*index], own));
     let mut places = Vec::from_iter(all);
     // An id comes before the words that contain it, and a serial key before its references.
@@ -56,7 +52,6 @@ pub(super) fn add<'r>(
                 && (id.is_sequence() || id.is_generated())
                 // A running total looks like a sequence, and is asked about already.
                 && !contract.untested.contains_key(&Untested::Masked(&id.output, &id.field).to_string())
-                && !id.is_shared(contract, plan, backlog())
         };
         if uses.is_empty() && !is_id() {
             continue;
@@ -106,6 +101,7 @@ fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -
             word,
             is_incidental: second.item.incidental.contains(field),
             values,
+            elapsed: matches[matches.len() - 1].at.saturating_sub(matches[0].at) as f64 / 1e9,
         })
     });
     places.collect()
@@ -139,10 +135,12 @@ impl<'m> Place<'m> {
     }
 
     fn is_sequence(&self) -> bool {
-        let numbers = self
-            .cores()
-            .into_iter()
-            .map(|core| core.parse::<i64>().ok().filter(|_| !is_time(core)));
+        let cores = self.cores();
+        // A sequence may begin at the time of the start, but then falls behind the clock.
+        let times = Vec::from_iter(cores.iter().filter_map(|core| time(core)));
+        let span = times.iter().map(|own| (own - times[0]).abs()).fold(0.0, f64::max);
+        let is_clock = !times.is_empty() && span > self.elapsed - 2.0;
+        let numbers = cores.into_iter().map(|core| core.parse::<i64>().ok().filter(|_| !is_clock));
         let Some(mut numbers) = numbers.collect::<Option<Vec<_>>>() else { return false };
         // Entries are not in the order of their last writes.
         numbers.sort_unstable();
@@ -165,21 +163,6 @@ impl<'m> Place<'m> {
                     && !cores.iter().all(|core| number(core).is_some())
             }
         }
-    }
-
-    /// True if separate writes for two owners have the same value of it in this run.
-    fn is_shared(&self, contract: &ContractPlan, plan: &Plan, run: &SerialRun) -> bool {
-        let earlier = contract.causes[..self.cause].iter();
-        let index = earlier.filter(|cause| matches_masked(&cause.output, &self.output)).count();
-        let Ok((_, all)) = Destination::fit(&self.output.as_str().into(), plan, contract, run)
-        else {
-            return false;
-        };
-        let mut matches = all.into_iter().nth(index).unwrap_or_default();
-        matches.retain(|output| output.item.is_alone);
-        let distinct = places(self.cause, &contract.causes[self.cause], &matches);
-        matches.len() > 1
-            && !distinct.iter().any(|own| (&own.field, own.word) == (&self.field, self.word))
     }
 
     /// True if it may be the same variable as this one of another sample. Each sample may also have a sequence of its own.
