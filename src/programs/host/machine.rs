@@ -95,13 +95,16 @@ fn aliases(plan: &Plan, brokers: &[Address]) -> Vec<(Address, Address)> {
 }
 
 /// Returns the argument of [`Wire::expect_tables`].
-fn tables(plan: &Plan) -> SortedMap<String, bool> {
+fn tables(plan: &Plan, is_member: bool) -> SortedMap<String, bool> {
     let simulated = plan.producers.values().filter(|producer| !producer.is_program());
     let inputs = plan.groups.values().flat_map(|group| plan.inputs_of(group));
     let inputs = Vec::from_iter(inputs.chain(simulated.map(|producer| producer.topic.clone())));
     let all = plan.topics.iter().map(|(name, topic)| {
         let policy = topic.config.get("cleanup.policy");
-        (name.clone(), policy.is_some_and(|own| own.contains("compact")) && !inputs.contains(name))
+        let is_compacted = policy.is_some_and(|own| own.contains("compact"));
+        // A discovery does not know the inputs yet.
+        let has_known_inputs = is_member && plan.run.discovery.is_none();
+        (name.clone(), (is_compacted || has_known_inputs) && !inputs.contains(name))
     });
     all.collect()
 }
@@ -271,7 +274,7 @@ impl RealProgram {
                 .is_some_and(|it| it.shows_work)
         });
         wire.expect_group(group, shows_work);
-        wire.expect_tables(tables(&self.context.trial.plan));
+        wire.expect_tables(tables(&self.context.trial.plan, matches!(self.role, Role::Member(_))));
         wire.expect_unique_records(self.has_unique_records);
         let streams = Streams {
             wire,

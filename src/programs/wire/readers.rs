@@ -184,7 +184,7 @@ impl Wire {
         })
     }
 
-    /// Says which topics of the scenario are *tables*: compacted, and no input. A consumer that reads one outside of any group
+    /// Says which topics of the scenario are *tables*: no input, and compacted if inputs are not known. A consumer that reads one outside of any group
     /// restores the program's state from it, and is not followed. So is any compacted topic that a program creates.
     pub fn expect_tables(&mut self, topics: SortedMap<String, bool>) {
         self.tables = topics;

@@ -452,9 +452,13 @@ impl<'p> Draft<'p> {
             for topic in partitions.iter().map(|it| it.topic.as_str()).filter(|it| !is_internal(it))
             {
                 used.insert(topic);
+                if matches!(event.kind.client(), Some(ClientEvent::Joined { .. })) {
+                    service.assigned.entry(group.to_owned()).or_default().insert(topic.to_owned());
+                }
                 service.groups.entry(group.to_owned()).or_default().insert(topic.to_owned());
             }
         }
+        self.services.iter_mut().for_each(Service::drop_state_topics);
         for (name, created) in asked.created_topics.iter().filter(|(name, _)| !is_internal(name)) {
             let topic = self.topics.entry(name.to_string()).or_insert_with(usual_topic);
             if !self.narrowed.iter().any(|narrowed| **narrowed == **name) {

@@ -66,6 +66,8 @@ pub(super) struct Service {
     pub written: SortedSet<String>,
     /// The topics that each of its groups reads. A consumer without a group id has the empty one.
     pub groups: SortedMap<String, SortedSet<String>>,
+    /// Those of them that the group's coordinator has assigned to it.
+    pub assigned: SortedMap<String, SortedSet<String>>,
     /// The one that reads the most input.
     pub group: Option<String>,
     /// The others that read input, with its topics.
@@ -90,6 +92,15 @@ impl Service {
     /// Returns the topics whose records are judged.
     pub fn inputs(&self) -> impl Iterator<Item = &String> {
         self.topics().chain(self.additional.iter().flat_map(|(_, topics)| topics))
+    }
+
+    /// Removes the topics from its groups that it writes in order to read them back. It seeks in those by itself, whereas it gets
+    /// its input from a group.
+    pub fn drop_state_topics(&mut self) {
+        for (group, assigned) in self.assigned.iter() {
+            let topics = self.groups.entry(group.clone()).or_default();
+            topics.retain(|topic| assigned.contains(topic) || !self.written.contains(topic));
+        }
     }
 
     /// Chooses its main group by the topics that `may_get` records, and its additional ones by those that `gets` some.
