@@ -64,12 +64,24 @@ fn a_binary_file_is_state_only_if_the_program_reads_it_back() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_topic_that_a_member_reads_back_is_no_input_and_is_state_only_without_a_count() {
+    assert_has(&check("restores", 0, "--only=terminate"), &["topic progress: state"]);
+    assert_has(
+        &check("restores", 1, "--only=error --fail-fast --env=BUG=yes"),
+        &["content of topic progress is not tested"],
+    );
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_database_is_state_only_if_it_has_nothing_but_snapshots() {
     assert_has(&check("snapshots", 0, "--only=terminate"), &["table * in recovery.db: state"]);
-    for books in ["table", "pickled"] {
+    for (books, shown) in
+        [("table", ": table"), ("pickled", "content of table"), ("counted", "content of table")]
+    {
         let report =
             check("snapshots", 1, &format!("--only=error --fail-fast --env=BOOKS={books}"));
-        assert_has(&report, &["table snapshots in recovery.db is not tested"]);
+        assert_has(&report, &[&format!("{shown} snapshots in recovery.db is not tested")]);
     }
 }
 
@@ -107,12 +119,30 @@ fn work_among_state_does_not_pass() {
         ("binary-total", "revenue.bin is not tested"),
         ("beside-checkpoint", "revenue.bin is not tested"),
         ("in-checkpoint", "checkpoints/latest is not tested"),
+        ("second-total", "content of file checkpoints/latest is not tested"),
+        ("count", "content of file checkpoints/latest is not tested"),
+        ("settled", "content of file checkpoints/latest is not tested"),
+        ("first-amount", "content of file revenue.bin is not tested"),
         ("in-queue", "revenue.bin is not tested"),
         ("refund", "checkpoints/refund.json"),
     ] {
         let report =
             check("keeps_books", 1, &format!("--only=error --fail-fast --env=BOOKS={books}"));
         assert_has(&report, &[shown]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn the_checkpoint_of_a_source_may_hold_only_what_it_publishes() {
+    let project = Project::new(&[("main.py", include_str!("fixtures/programs/source.py"))]);
+    let request = r#"--request=POST http://shop:8000/orders {"id": "ORD-10482"}"#;
+    for (count, is_asked) in [("none", false), ("text", true), ("binary", true)] {
+        let count = format!("--env=COUNT={count}");
+        let report =
+            project.check(is_asked.into(), &[request, "--pairs=0", "--only=leader-move", &count]);
+        assert_has(&report, &["file position.bin: state"]);
+        assert_eq!(report.contains("content of file position.bin"), is_asked, "{report}");
     }
 }
 

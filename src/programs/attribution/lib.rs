@@ -25,5 +25,8 @@ mod tests;
 
 pub use fold::{Attribution, Awaited, Derived};
 pub use judge::{serial::SerialRun, spec::Spec};
-pub use propose::{Inconclusive, PlantedIds, Proposal, Rerun, hint, looks_like_work, propose};
+pub use propose::{
+    FurtherRuns, Inconclusive, PlantedIds, Positions, Proposal, Rerun, hint, looks_like_work,
+    propose,
+};
 pub use recording::{FinalLogs, Observation, Recording};

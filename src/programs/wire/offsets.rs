@@ -4,9 +4,7 @@ use kafka_protocol::messages::{
     ListOffsetsRequest, ListOffsetsResponse, OffsetCommitRequest, OffsetCommitResponse,
     OffsetFetchRequest, OffsetFetchResponse, OffsetForLeaderEpochResponse,
 };
-use retrial_history::{
-    ClientEvent, CommitKind, Outcome, PartitionOffset, PositionReason, ProgramEvent,
-};
+use retrial_history::{ClientEvent, CommitKind, Outcome, PartitionOffset, PositionReason};
 use retrial_protocol::{ResponseError, later_versions::topic_id};
 use retrial_types::{Offset, TopicPartition};
 
@@ -133,11 +131,6 @@ impl Wire {
         }
         for (group, partition, offset) in found {
             let reader = self.reader(origin, group);
-            if !std::mem::replace(&mut self.has_read_offsets, true) {
-                let event =
-                    ProgramEvent::ReadBack { output: ProgramEvent::offsets_of(&self.machine) };
-                self.events.push((self.machine.clone(), event.into()));
-            }
             // -1 means that there is no committed offset.
             let offset = (offset >= 0).then_some(Offset(offset));
             self.readers[reader].cursor(&partition).on_commit_fetched(offset);

@@ -51,8 +51,6 @@ pub struct Wire {
     pub(crate) tables: SortedMap<String, bool>,
     /// The topics to which the process has sent records, each with whether it has read that back.
     pub(crate) sent_topics: SortedMap<Arc<str>, bool>,
-    /// True once it has fetched the committed offsets of a group.
-    pub(crate) has_read_offsets: bool,
     pub(crate) seen: Seen,
     /// The events inferred from the current bytes so far.
     pub(crate) events: Vec<(NodeName, EventKind)>,
@@ -142,7 +140,6 @@ impl Wire {
             has_effects: false,
             tables: SortedMap::new(),
             sent_topics: SortedMap::new(),
-            has_read_offsets: false,
             seen: Seen::default(),
             events: Vec::new(),
         }

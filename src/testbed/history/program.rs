@@ -157,7 +157,7 @@ pub enum ProgramEvent {
     /// A service accepts a call without executing it, because an earlier call had its idempotency key.
     CallDeduplicated { caller: NodeName },
     /// A real program has read from one of its own outputs: it has opened a file for reading, or has fetched a topic outside of
-    /// any group. Or it has fetched its [committed offsets](Self::offsets_of). This is recorded once for each process.
+    /// any group. This is recorded once for each process.
     ReadBack { output: Arc<str> },
     /// When the trial stopped waiting, a running member had a partition that it had not fetched since this time, in nanoseconds.
     Paused { partition: TopicPartition, since: u64 },
@@ -166,11 +166,6 @@ pub enum ProgramEvent {
 }
 
 impl ProgramEvent {
-    /// Returns the name under which a machine reads back the committed offsets of its group.
-    pub fn offsets_of(machine: &str) -> Arc<str> {
-        format!("the committed offsets of {machine}").into()
-    }
-
     /// True for a response that accepts a caller's request, and for the declaration of an input's item.
     pub fn accepts(&self) -> bool {
         matches!(

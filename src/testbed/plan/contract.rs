@@ -298,7 +298,7 @@ impl ContractPlan {
             within: self.within,
             ..ContractPlan::default()
         };
-        kept.untested.retain(|name, _| Untested::is_of_discovery(name));
+        kept.untested.retain(|name, _| Untested::outlasts_proposal(name));
         kept
     }
 }
@@ -342,12 +342,15 @@ pub enum Untested<'n> {
     Partitions(&'n str),
     /// The choice between this output and its mirrors.
     Mirrors(&'n str),
+    /// What this output of the program's state has beside a position in its input.
+    State(&'n str),
 }
 
 impl Untested<'_> {
-    /// True if only discovery can have written an entry with this name.
-    fn is_of_discovery(name: &str) -> bool {
-        let kinds = [Untested::Input(""), Untested::Group(""), Untested::Peer("")];
+    /// True if a further proposal would not find an entry with this name again: it is from discovery, or about listed state.
+    fn outlasts_proposal(name: &str) -> bool {
+        let kinds =
+            [Untested::Input(""), Untested::Group(""), Untested::Peer(""), Untested::State("")];
         kinds.iter().any(|kind| name.starts_with(&kind.to_string()))
     }
 }
@@ -377,6 +380,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),
+            Untested::State(output) => write!(f, "content of {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
         }
     }

@@ -166,16 +166,6 @@ impl Spec {
     pub fn new(plan: &Plan, name: &str, contract: ContractPlan, run: &mut SerialRun) -> Self {
         run.identify(plan, &contract);
         run.merge(&contract);
-        Spec::of_identified(plan, name, contract, run)
-    }
-
-    /// Like [`Spec::new`], for a run that has the ids and the merged updates of this contract already.
-    pub(crate) fn of_identified(
-        plan: &Plan,
-        name: &str,
-        contract: ContractPlan,
-        run: &SerialRun,
-    ) -> Self {
         let _span = tracing::debug_span!("contract", of = name).entered();
         let (reads, declared) = (run.reads.clone(), Declared::all(plan, name));
         let mut spec = Spec { reads, declared, has_serial_run: true, ..Spec::default() };

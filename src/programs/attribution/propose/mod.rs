@@ -13,7 +13,7 @@
 //! | `state` | the outputs that a program writes in order to read them back |
 //! | `splits` | the fields by which the records of another service may differ in kind |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
-//! | `rerun` | what other numbers in the records change, and what is read after a restart |
+//! | `rerun` | what other or fewer records change, and what is read after a restart |
 //! | `masks` | the masked values that records change |
 //! | `templates` | generalises the outputs of a sample's records |
 //! | `variables` | the generated ids |
@@ -59,7 +59,7 @@ pub(crate) use self::{
 pub use self::{
     hints::{hint, looks_like_work},
     ids::PlantedIds,
-    rerun::Rerun,
+    rerun::{Positions, Rerun},
 };
 use crate::judge::{
     declared::Declared,
@@ -103,29 +103,36 @@ pub struct Inconclusive {
     is_disagreement: bool,
 }
 
-/// Proposes the contract of a group or a caller. `backlog` runs one member, first without input and then with all records at
-/// once. It is called only if an output may come from a timer, or if a value may belong to a batch. `rerun` is called only if a
-/// file may be state, or if a number or a time is masked.
+/// The runs that only some proposals need. Each function makes its runs when it is first called.
+pub struct FurtherRuns<'r> {
+    /// One member, first without input and then with all records at once. It is needed if an output may come from a timer, or if a
+    /// value may belong to a batch.
+    pub backlog: &'r dyn Fn() -> SerialRun,
+    /// It is needed if a file may be state, or if a number or a time is masked.
+    pub rerun: &'r dyn Fn() -> &'r Rerun,
+    /// They are needed if a group has state that cannot be compared.
+    pub positions: &'r dyn Fn() -> &'r Positions,
+}
+
+/// Proposes the contract of a group or a caller.
 pub fn propose(
     plan: &Plan,
     name: &str,
     planted: &PlantedIds,
     runs: &mut [SerialRun; 2],
-    backlog: impl Fn() -> SerialRun,
-    rerun: impl Fn() -> Rerun,
+    further: &FurtherRuns<'_>,
 ) -> Proposal {
     let irregular = |proposal: &Proposal| {
         proposal.contract.untested.values().filter(|why| *why == IS_NOT_GENERATED).count()
     };
-    let rerun = LazyCell::new(rerun);
-    let mut best = propose_split(plan, name, planted, IndexMap::new(), runs, &backlog, &rerun);
+    let mut best = propose_split(plan, name, planted, IndexMap::new(), runs, further);
     for (topic, field) in splits::candidates(runs) {
         if irregular(&best) > 0 {
             let mut split = best.contract.split.clone();
             split.insert(topic, field);
             best = std::cmp::min_by_key(
                 best,
-                propose_split(plan, name, planted, split, runs, &backlog, &rerun),
+                propose_split(plan, name, planted, split, runs, further),
                 irregular,
             );
         }
@@ -146,15 +153,14 @@ fn propose_split(
     planted: &PlantedIds,
     split: IndexMap<String, String>,
     runs: &mut [SerialRun; 2],
-    backlog: &dyn Fn() -> SerialRun,
-    rerun: &LazyCell<Rerun, impl FnOnce() -> Rerun>,
+    further: &FurtherRuns<'_>,
 ) -> Proposal {
     let given = plan.contract.get(name).cloned().unwrap_or_default();
     let mut contract = ContractPlan { split, ..given.without_proposal() };
     add_ids(&mut contract, plan, name, planted, runs);
     let identified = contract.clone();
     let backlog = LazyCell::new(move || {
-        let mut run = backlog();
+        let mut run = (further.backlog)();
         run.identify(plan, &identified);
         run
     });
@@ -167,9 +173,9 @@ fn propose_split(
     let effects = plan.groups.get(name).map(|group| &group.effect);
     let has_effects = !effects.unwrap_or_else(|| &plan.callers[name].effect).is_empty();
     let only_output = hints::only_output(&runs[0]).filter(|_| !has_effects);
-    let (mut obstacles, rerun) = (Vec::new(), || &**rerun);
+    let (mut obstacles, rerun) = (Vec::new(), || (further.rerun)());
     let (mut matches, state) =
-        (BTreeMap::new(), State::new(runs, &rerun, has_effects || only_output.is_some()));
+        (BTreeMap::new(), State::new(plan, runs, further, has_effects || only_output.is_some()));
     for output in names {
         let is_required = contract.level_of(output).is_some() || only_output == Some(output);
         let hint = hints::of_destination(runs, output).filter(|_| !is_required);
@@ -179,7 +185,7 @@ fn propose_split(
         if contract.waiver(output).is_some() || (is_printed && !is_required) {
             continue;
         } else if may_be_state && state.is_evident(output) {
-            contract.state.push(output.to_string());
+            state.add(&mut contract, output);
             continue;
         } else if runs[0].unreadable(output).is_some() {
             obstacles.extend(
@@ -206,6 +212,9 @@ fn propose_split(
             continue;
         };
         matches.extend((before..).zip(own).filter(|_| hint.is_none() && !is_printed));
+        if may_be_state {
+            state.review_masks(&mut contract, output);
+        }
         if is_printed {
             contract
                 .waive
@@ -219,12 +228,9 @@ fn propose_split(
         }
     }
     let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
-    let mut comparable = contract.clone();
-    comparable.state.extend(obstacles.iter().map(|(output, ..)| output.to_string()));
-    let running = LazyCell::new(|| state::running_values(plan, name, comparable, &runs[0]));
     for (output, obstacle, hint, may_be_state) in obstacles {
-        if may_be_state && state.is_judged_indirectly(output, plan, &contract, &|| &running) {
-            contract.state.push(output.to_string());
+        if may_be_state && state.is_judged_indirectly(output, &contract) {
+            state.add(&mut contract, output);
             continue;
         }
         // The spec says why an unreadable output is not judged.

@@ -1,4 +1,4 @@
-//! Compares a serial run with its repetition, to find what depends on the numbers in the records, and what is read back.
+//! Compares runs that have the same seed and other records, to find what depends on those, and what is read back.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,34 +6,42 @@ use std::{
     time::Duration,
 };
 
-use retrial_history::{Content, Medium, Output, ProgramEvent};
+use retrial_history::{Change, Content, Field, Medium, NodeName, Output, Source};
+use retrial_types::TopicName;
 use serde::{Deserialize, Serialize};
 
-use super::hints::{embedded_database, hint};
+use super::{
+    hints::{embedded_database, hint},
+    masks::seconds,
+};
 use crate::{
     judge::{items::without_indices, template::words},
-    recording::{Fact, Observation, Recording},
+    recording::{Fact, Recording},
 };
 
+/// Some writes, each with its virtual time in nanoseconds.
+type Writes<'r> = Vec<(u64, &'r Output)>;
+
 impl Recording {
-    /// Returns the machine of each file that may be state and of each table in one, and the virtual time of its first write. A write after the first
-    /// input is preferred, since only that can show what the records change.
-    pub fn files(&self) -> Vec<(String, Duration)> {
-        let (mut firsts, mut has_input) = (BTreeMap::new(), false);
-        for Observation { at, fact, .. } in &self.observations {
-            match fact {
-                Fact::Input(_) => has_input = true,
-                Fact::Output(output) if is_on_disk(output) && hint(output).is_none() => {
-                    let own = (has_input, output.by.to_string(), Duration::from_nanos(*at));
-                    let first = firsts.entry(&output.destination).or_insert(own.clone());
-                    if has_input && !first.0 {
-                        *first = own;
-                    }
-                }
-                _ => {}
-            }
-        }
-        firsts.into_values().map(|(_, machine, at)| (machine, at)).collect()
+    /// Returns the machines that write files which may be state.
+    pub fn machines_with_files(&self) -> BTreeSet<String> {
+        let outputs = self.written_before(Duration::MAX).into_values().flatten();
+        let files = outputs.filter(|(_, output)| is_on_disk(output) && hint(output).is_none());
+        files.map(|(_, output)| output.by.to_string()).collect()
+    }
+
+    /// Returns the virtual time by which each output that may be state has been written: after the first input, if it ever is.
+    /// Only such a write can show what the records change.
+    pub fn time_of_state(&self) -> Duration {
+        let (read_back, input) = (self.read_back(Duration::ZERO), self.time_of_input(0));
+        let firsts = self.written_before(Duration::MAX).into_iter().filter_map(|(name, writes)| {
+            let own = writes.iter().filter(|(_, output)| {
+                (is_on_disk(output) || read_back.contains(name)) && hint(output).is_none()
+            });
+            let mut times = own.map(|(at, _)| Duration::from_nanos(*at));
+            times.clone().find(|at| *at >= input).or(times.next())
+        });
+        firsts.max().unwrap_or_default()
     }
 
     /// Returns the virtual time of the input with this number, or else of the last.
@@ -42,8 +50,41 @@ impl Recording {
         Duration::from_nanos(inputs.take(number + 1).last().map_or(0, |input| input.at))
     }
 
-    /// Returns each write before this virtual time with its own, by its destination.
-    fn written_before(&self, end: Duration) -> BTreeMap<&Arc<str>, Vec<(u64, &Output)>> {
+    /// Returns how many records of each topic a machine has received.
+    fn received(&self, machine: &NodeName) -> BTreeMap<&TopicName, usize> {
+        let mut counts = BTreeMap::new();
+        for observation in self.observations.iter().filter(|own| own.node == *machine) {
+            if let Fact::Input(input) = &observation.fact
+                && let Source::Record(delivery) = &input.source
+            {
+                *counts.entry(&delivery.partition.topic).or_default() += 1;
+            }
+        }
+        counts
+    }
+
+    /// True if the machine of a write has written to its destination after its last input.
+    fn has_written_since_input(&self, write: &Output) -> bool {
+        let mut backwards = self.observations.iter().rev().filter_map(|own| match &own.fact {
+            Fact::Input(_) if own.node == write.by => Some(false),
+            Fact::Output(output) if output.destination == write.destination => Some(true),
+            _ => None,
+        });
+        backwards.next() == Some(true)
+    }
+
+    /// Returns the outputs from which a program has read since this virtual time.
+    fn read_back(&self, since: Duration) -> BTreeSet<Arc<str>> {
+        let later = self.observations.iter().filter(|own| Duration::from_nanos(own.at) >= since);
+        let outputs = later.filter_map(|own| match &own.fact {
+            Fact::ReadBack(output) => Some(Arc::clone(output)),
+            _ => None,
+        });
+        outputs.collect()
+    }
+
+    /// Returns the writes before this virtual time, by their destination.
+    fn written_before(&self, end: Duration) -> BTreeMap<&Arc<str>, Writes<'_>> {
         let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for observation in
             self.observations.iter().take_while(|own| Duration::from_nanos(own.at) < end)
@@ -56,15 +97,93 @@ impl Recording {
     }
 }
 
+/// The outputs of groups that hold nothing but a position in their input.
+///
+/// A checkpoint cannot be read, but a position is the same whichever records have led to it. So two runs end at the same offsets.
+/// One receives many records, and the other only the last of each sample, with other numbers in it. A count, a total, or anything
+/// else that is computed from the records, would differ between them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Positions(pub(super) BTreeSet<Arc<str>>);
+
+impl Positions {
+    /// `few` should last longer than `all`, so that it has each checkpoint that a timer takes in that.
+    pub fn of(all: &Recording, few: &Recording) -> Self {
+        // Nothing is shown about a topic of which no record was deleted.
+        let has_skipped = |machine: &NodeName| {
+            let [all, few] = [all, few].map(|run| run.received(machine));
+            !all.is_empty()
+                && all.iter().all(|(topic, count)| few.get(topic).is_some_and(|own| own < count))
+        };
+        let (mut equal, others) = (BTreeSet::new(), few.written_before(Duration::MAX));
+        let is_early = |at: &u64| Duration::from_nanos(*at) < few.time_of_input(0);
+        for (name, writes) in all.written_before(Duration::MAX) {
+            let (Some(others), Some(&(_, last))) = (others.get(name), writes.last()) else {
+                continue;
+            };
+            // A log keeps its old lines, and a timer may keep a snapshot from the time when only one run had received anything.
+            let ends = BTreeMap::from_iter(others.iter().map(|(at, own)| (entry_of(own), at)));
+            let is_old = |own: &Output| {
+                let is_path = |key| own.content.fields.iter().any(|field| field.value == key);
+                let is_line = own.medium == Medium::File
+                    && own.change.key().is_some_and(|key| !is_path(key.clone()));
+                (is_line || ends.get(&entry_of(own)).is_some_and(|end| is_early(end)))
+                    && writes.iter().filter(|(_, other)| entry_of(other) == entry_of(own)).count()
+                        == 1
+            };
+            let writes = Vec::from_iter(
+                writes.iter().copied().filter(|(at, own)| !is_early(at) || !is_old(own)),
+            );
+            if all.has_written_since_input(last)
+                && has_skipped(&last.by)
+                && ends_like(&writes, others)
+            {
+                equal.insert(Arc::clone(name));
+            }
+        }
+        Positions(equal)
+    }
+}
+
+/// Returns what tells the entry, file or key of a write from the others of its output.
+pub(super) fn entry_of(output: &Output) -> Vec<&Arc<str>> {
+    let fields = output.content.fields.iter();
+    let names = fields.filter(|own| &*own.name == "path" || own.name.starts_with(Field::KEY));
+    output.change.key().map_or_else(|| names.map(|own| &own.value).collect(), |key| vec![key])
+}
+
+/// True if each entry, file or key that some writes leave behind has a content that one of the others has too.
+fn ends_like(writes: &[(u64, &Output)], others: &[(u64, &Output)]) -> bool {
+    let last = BTreeMap::from_iter(writes.iter().map(|(_, output)| (entry_of(output), output)));
+    let mut remaining = last.values().filter(|own| !matches!(own.change, Change::Delete(_)));
+    remaining.all(|own| others.iter().any(|(_, other)| is_alike(&other.content, &own.content)))
+}
+
+/// True if two contents differ at most in times that are as close as those of two runs.
+fn is_alike(one: &Content, other: &Content) -> bool {
+    const MAX_SECONDS: f64 = 60.0;
+    let [one, other] = [one, other].map(|content| {
+        Vec::from_iter(
+            content.fields.iter().flat_map(|own| [&*own.name].into_iter().chain(words(&own.value))),
+        )
+    });
+    one.len() == other.len()
+        && one.into_iter().zip(other).all(|(one, other)| {
+            one == other
+                || seconds(one)
+                    .zip(seconds(other))
+                    .is_some_and(|(one, other)| (one - other).abs() < MAX_SECONDS)
+        })
+}
+
 /// What a repetition of the second serial run shows. Its records have other numbers in their values. Both have the same seed, so
 /// only those can cause a difference. After some records, the programs that write files are restarted.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Rerun {
-    /// The outputs from which a program has read after the restart. A member that has received nothing since then may yet read its
-    /// committed offsets, so those are among them.
+    /// The outputs from which a program has read after the restart.
     pub(super) read_back: BTreeSet<Arc<str>>,
-    /// The files and their tables that got other content before the restart.
-    pub(super) varied_files: BTreeSet<Arc<str>>,
+    /// The outputs that the numbers have not changed, although they were written between the first input and the restart.
+    #[serde(default)]
+    pub(super) equal_outputs: BTreeSet<Arc<str>>,
     /// By destination and field, the positions of the words that differ between writes at the same time. Lists have no indices.
     varied_words: BTreeMap<Arc<str>, BTreeMap<String, BTreeSet<usize>>>,
     /// By destination, the keys of the entries that got the same writes. Another entry may have varied in the same field.
@@ -75,24 +194,14 @@ pub struct Rerun {
 impl Rerun {
     /// `restart` is the virtual time of the restart.
     pub fn of(original: &Recording, again: &Recording, restart: Duration) -> Self {
-        let mut idle = BTreeSet::from_iter(again.groups.values().flat_map(|group| &group.members));
-        let mut rerun = Rerun::default();
-        for Observation { at, node, fact, .. } in &again.observations {
-            match fact {
-                _ if Duration::from_nanos(*at) < restart => {}
-                Fact::ReadBack(output) => _ = rerun.read_back.insert(Arc::clone(output)),
-                Fact::Input(_) => _ = idle.remove(node),
-                _ => {}
-            }
-        }
-        rerun.read_back.extend(idle.into_iter().map(|member| ProgramEvent::offsets_of(member)));
+        let mut rerun = Rerun { read_back: again.read_back(restart), ..Rerun::default() };
+        let input = original.time_of_input(0);
         let again = again.written_before(restart);
         for (name, writes) in original.written_before(restart) {
             let others = again.get(name).map_or(&[][..], Vec::as_slice);
-            let contents = [&writes[..], others]
-                .map(|all| Vec::from_iter(all.iter().map(|(_, output)| &output.content)));
-            if is_on_disk(writes[0].1) && contents[0] != contents[1] {
-                rerun.varied_files.insert(Arc::clone(name));
+            let follows_input = writes.iter().any(|(at, _)| Duration::from_nanos(*at) >= input);
+            if follows_input && ends_like(&writes, others) {
+                rerun.equal_outputs.insert(Arc::clone(name));
             }
             let [mut equal, other_entries] = [&writes[..], others].map(by_entry);
             equal.retain(|key, own| other_entries.get(key) == Some(own));
@@ -119,19 +228,13 @@ impl Rerun {
         }
     }
 
-    fn varied(&self, output: &str, field: &str) -> Option<&BTreeSet<usize>> {
-        self.varied_words.get(output)?.get(&without_indices(field))
-    }
-
-    pub(super) fn has_varied_field(&self, output: &str, field: &str) -> bool {
-        self.varied(output, field).is_some()
-    }
-
     /// True if this word of a write of a serial run may depend on the numbers in the records.
     pub(super) fn has_varied_word(&self, write: &Output, (field, position): (&str, usize)) -> bool {
         let equal = self.equal_entries.get(&write.destination).zip(write.change.key());
+        let fields = self.varied_words.get(&write.destination);
+        let positions = fields.and_then(|fields| fields.get(&without_indices(field)));
         !equal.is_some_and(|(equal, key)| equal.contains(key))
-            && self.varied(&write.destination, field).is_some_and(|all| all.contains(&position))
+            && positions.is_some_and(|all| all.contains(&position))
     }
 }
 

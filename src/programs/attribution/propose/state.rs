@@ -3,7 +3,7 @@
 //! State is what a program writes in order to read it back. But ledgers and totals are read back too, and are work all the same.
 //! So an output is never state if the id of a record stays in it, or if it is the program's only one. It is state if it can have
 //! no work: it has only offsets, or hardly any record changes it. Any other output is compared. If that is not possible, it is
-//! state only if there is a way in which the other outputs depend on it. Otherwise nothing would judge it, which is a question.
+//! state too. But what the records leave in it is then judged only as far as it reaches other outputs, so that is a question.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,29 +11,38 @@ use std::{
 };
 
 use indexmap::IndexMap;
-use retrial_history::{Field, ProgramEvent};
-use retrial_plan::{ContractPlan, Plan, matches_pattern};
+use retrial_history::Field;
+use retrial_plan::{ContractPlan, Plan, Untested, matches_pattern};
 
-use super::hints::{
-    embedded_database, has_ids, has_only_offsets, has_snapshots, is_changelog, is_file, is_opaque,
-    of_destination,
+use super::{
+    FurtherRuns,
+    hints::{
+        embedded_database, has_ids, has_only_offsets, has_snapshots, is_changelog, is_file,
+        is_opaque, of_destination,
+    },
+    rerun::entry_of,
 };
-use super::rerun::Rerun;
-use crate::judge::{ledger::Write, serial::SerialRun, spec::Spec, template::SERIAL};
+use crate::judge::{
+    ids::has_digit, items::payload, ledger::Write, serial::SerialRun, template::has_mask,
+};
+
+const MAY_HOLD_WORK: &str = "this state cannot be compared, and seems to hold more than offsets: a total, a count, or merely a time. A wrong \
+                             value in it shows only if it reaches another output. Write each result that matters to an output too";
 
 /// Finds the state of one program.
-pub(super) struct State<'r> {
+pub(super) struct State<'r, 'f> {
+    plan: &'r Plan,
     runs: &'r [SerialRun; 2],
-    /// It costs a further run, so it is made only if it matters.
-    rerun: &'r dyn Fn() -> &'r Rerun,
+    further: &'r FurtherRuns<'f>,
     has_work: bool,
 }
 
-impl<'r> State<'r> {
+impl<'r, 'f> State<'r, 'f> {
     /// `has_effects` is true if the program's work is known, although no output looks like it.
     pub fn new(
+        plan: &'r Plan,
         runs: &'r [SerialRun; 2],
-        rerun: &'r dyn Fn() -> &'r Rerun,
+        further: &'r FurtherRuns<'f>,
         has_effects: bool,
     ) -> Self {
         let run = &runs[0];
@@ -45,7 +54,7 @@ impl<'r> State<'r> {
                 && (!may_be_state || has_ids(run, name))
         };
         let has_work = has_effects || run.destinations().into_iter().any(is_work);
-        State { runs, rerun, has_work }
+        State { plan, runs, further, has_work }
     }
 
     /// True if an output is state, whether or not it could be compared.
@@ -57,44 +66,57 @@ impl<'r> State<'r> {
     }
 
     /// True if an output that cannot be compared is state. `contract` has the causes of those that can.
-    pub fn is_judged_indirectly<'v>(
-        &self,
-        name: &Arc<str>,
-        plan: &Plan,
-        contract: &ContractPlan,
-        running: &dyn Fn() -> &'v Vec<(String, String)>,
-    ) -> bool {
+    pub fn is_judged_indirectly(&self, name: &Arc<str>, contract: &ContractPlan) -> bool {
         let run = &self.runs[0];
-        if has_ids(run, name) {
-            return is_drained(run, name) && self.is_read_back(name);
-        }
-        // If it has numbers of the records, a running value in another output must show those.
-        let is_needed = || match (self.rerun)().varied_files.contains(name) {
-            true => running()
-                .iter()
-                .any(|(output, field)| (self.rerun)().has_varied_field(output, field)),
-            false => self.has_position(name, plan) || !running().is_empty(),
-        };
-        let is_checkpoint = || self.is_only_checkpoint(name) && is_needed();
         let is_bookkeeping = |table: &Arc<str>| {
             self.is_quiet(table)
                 || (contract.background.contains_key(&**table)
                     && contract.level_of(table).is_none())
         };
         match embedded_database(name) {
-            // A database is read whenever it is opened, so only the lack of any other position shows that it is needed.
+            _ if has_ids(run, name) => is_drained(run, name) && self.is_read_back(name),
+            // A database is read whenever it is opened, so that shows nothing.
             Some(_) => {
-                self.has_work
-                    && has_snapshots(run, name)
-                    && self.siblings(name).all(is_bookkeeping)
-                    && self.has_position(name, plan)
-                    && is_checkpoint()
+                self.has_work && has_snapshots(run, name) && self.siblings(name).all(is_bookkeeping)
             }
-            None => {
-                self.is_read_back(name)
-                    && (!is_file(run, name) || self.is_quiet(name) || is_checkpoint())
-            }
+            None => self.is_read_back(name),
         }
+    }
+
+    /// Lists an output as state, with the question about its content if there is one.
+    pub fn add(&self, contract: &mut ContractPlan, name: &Arc<str>) {
+        contract.state.push(name.to_string());
+        self.ask(contract, name);
+    }
+
+    /// Asks about a topic that is compared with masks, and read back. No other rule follows a masked value from record to record.
+    pub fn review_masks(&self, contract: &mut ContractPlan, name: &Arc<str>) {
+        let own = contract.causes.iter().filter(|cause| cause.output == **name);
+        let is_masked = own.flat_map(|cause| cause.content.values()).any(|own| has_mask(own));
+        if is_masked && !is_file(&self.runs[0], name) && self.is_read_back(name) {
+            self.ask(contract, name);
+        }
+    }
+
+    fn ask(&self, contract: &mut ContractPlan, name: &Arc<str>) {
+        let content = Untested::State(name).to_string();
+        if contract.waiver(&content).is_none() && self.may_hold_work(name) {
+            contract.untested.insert(content, MAY_HOLD_WORK.into());
+        }
+    }
+
+    /// True unless a run shows that the records leave nothing in this state but their position.
+    fn may_hold_work(&self, name: &Arc<str>) -> bool {
+        let run = &self.runs[0];
+        let later = run.ledger.writes_to(name).filter(|write| write.during.is_some());
+        let mut writers = BTreeSet::from_iter(later.map(|write| &*write.output.by)).into_iter();
+        let has_only_position = |machine: &str| match self.plan.group_of(machine) {
+            _ if self.is_quiet(name) => (self.further.rerun)().equal_outputs.contains(name),
+            Some(_) => !copies_text(run, name) && (self.further.positions)().0.contains(name),
+            None => publishes_changes(run, name, machine),
+        };
+        // State with ids is a queue, which the records leave as they have found it.
+        !has_ids(run, name) && !writers.all(has_only_position)
     }
 
     /// Returns the other tables in the embedded database of this one.
@@ -102,27 +124,6 @@ impl<'r> State<'r> {
         let all = self.runs[0].destinations().into_iter();
         all.filter(move |other| {
             ***other != *table && embedded_database(other) == embedded_database(table)
-        })
-    }
-
-    /// True unless a file outside of this one's directory may be the checkpoint. Nothing would then show which of them is needed.
-    fn is_only_checkpoint(&self, name: &Arc<str>) -> bool {
-        let (run, own) = (&self.runs[0], directories(name).next().unwrap_or(name));
-        let mut others = run.destinations().into_iter().filter(|other| !other.starts_with(own));
-        !others.any(|other| {
-            (is_opaque(run, other) || has_only_offsets(run, other) || has_snapshots(run, other))
-                && !has_ids(run, other)
-                && !self.is_quiet(other)
-                && (embedded_database(other).is_some() || self.is_read_back(other))
-        })
-    }
-
-    /// True if the writer of a file has to know by itself where its input continues. A web service need not, and neither does a
-    /// consumer that resumes from the committed offsets of its group.
-    fn has_position(&self, name: &str, plan: &Plan) -> bool {
-        self.runs[1].ledger.writes_to(name).map(|write| &*write.output.by).all(|machine| {
-            !plan.servers.contains_key(machine)
-                && !(self.rerun)().read_back.contains(&ProgramEvent::offsets_of(machine))
         })
     }
 
@@ -136,7 +137,7 @@ impl<'r> State<'r> {
         self.has_work
             && !is_changelog(name)
             && (run.read_back.contains(name)
-                || (is_file(run, name) && (self.rerun)().read_back.contains(name)))
+                || (is_file(run, name) && (self.further.rerun)().read_back.contains(name)))
     }
 
     /// Replaces each file of the state with the outermost directory in which no record leaves anything else, and each table with
@@ -167,26 +168,49 @@ impl<'r> State<'r> {
     }
 }
 
-/// Returns the outputs and their fields whose values depend on earlier records. `contract` must account for every output.
-pub(super) fn running_values(
-    plan: &Plan,
-    name: &str,
-    contract: ContractPlan,
-    run: &SerialRun,
-) -> Vec<(String, String)> {
-    let stateful = Spec::of_identified(plan, name, contract.clone(), run).setup.stateful.clone();
-    let mut patterns: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for cause in &contract.causes {
-        for (field, pattern) in &cause.content {
-            patterns.entry((cause.output.clone(), field.clone())).or_default().insert(pattern);
-        }
-    }
-    patterns.retain(|(output, _), all| {
-        let has = |placeholder| all.iter().any(|pattern| pattern.contains(placeholder));
-        let is_stateful = stateful.iter().any(|own| **own == **output);
-        plan.has_followers() || has("{+") || (is_stateful && (all.len() > 1 || has(SERIAL)))
+/// True if a text of a record's value appears in some state. Further runs vary only numbers, so they would not show that.
+fn copies_text(run: &SerialRun, name: &str) -> bool {
+    let texts = run.ledger.inputs.iter().flat_map(|input| {
+        let texts = payload(&input.content).map(|field| &*field.value);
+        let is_topic = |text: &str| input.topic().is_some_and(|topic| topic.contains(text));
+        texts.filter(move |text| text.len() > 4 && !has_digit(text) && !is_topic(text))
     });
-    patterns.into_keys().collect()
+    let texts = BTreeSet::from_iter(texts);
+    let mut fields = run.ledger.writes_to(name).flat_map(|write| &write.output.content.fields);
+    fields.any(|field| !field.is_incidental && texts.iter().any(|text| field.value.contains(text)))
+}
+
+/// True if all that the later half of the input changes in a machine's state are words of the last record that it has sent. A source
+/// cannot be made to skip any input, but it publishes its position, as change data capture does with that in a database's log.
+fn publishes_changes(run: &SerialRun, name: &str, machine: &str) -> bool {
+    let mut own = run.ledger.writes.iter().filter(|write| *write.output.by == *machine);
+    let is_state = |write: &&Write| *write.output.destination == *name;
+    let mut entries = BTreeMap::<_, Vec<_>>::new();
+    for write in own.clone().filter(is_state) {
+        entries.entry(entry_of(&write.output)).or_default().push(write);
+    }
+    let record = own.rfind(|write| write.output.record.is_some() && !is_state(write));
+    let published = record.iter().flat_map(|record| &record.output.content.fields);
+    let published = BTreeSet::from_iter(published.flat_map(|field| parts(&field.value)));
+    entries.values().all(|writes| {
+        let early = writes.iter().rfind(|write| is_early(run, write));
+        early.zip(writes.last()).is_some_and(|(early, last)| {
+            let [early, last] = [early, last].map(|write| {
+                Vec::from_iter(
+                    write.output.content.fields.iter().flat_map(|field| parts(&field.value)),
+                )
+            });
+            let is_published = |part: &str| has_digit(part) && published.contains(part);
+            early.len() == last.len()
+                && early.into_iter().zip(last).all(|(old, new)| old == new || is_published(new))
+        })
+    })
+}
+
+/// Splits a text into its words and the characters between them.
+fn parts(text: &str) -> impl Iterator<Item = &str> {
+    let is_separator = |character: char| !character.is_alphanumeric();
+    text.split(is_separator).chain(text.matches(is_separator)).filter(|part| !part.is_empty())
 }
 
 /// True if each file of an output is like a queue: once the ids of records are gone from it, it is removed, or has the same content
@@ -215,6 +239,9 @@ fn directories(name: &str) -> impl Iterator<Item = &str> {
 
 /// True if an output has no id of a record, and the second half of the input leaves it as it is.
 fn is_quiet(run: &SerialRun, name: &str) -> bool {
-    let is_early = |write: &Write| write.during < Some(run.ledger.inputs.len() / 2);
-    !has_ids(run, name) && run.ledger.writes_to(name).all(is_early)
+    !has_ids(run, name) && run.ledger.writes_to(name).all(|write| is_early(run, write))
+}
+
+fn is_early(run: &SerialRun, write: &Write) -> bool {
+    write.during < Some(run.ledger.inputs.len() / 2)
 }

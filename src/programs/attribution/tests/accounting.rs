@@ -374,18 +374,44 @@ fn a_tombstone_may_be_passed_on_or_put_aside_and_causes_nothing_else() {
     }
 }
 
+const REJECTS: &str = "[services.pay]\n[[step]]\nat = '1s'\ndo = 'fail-calls'\nnode = 'pay'\nfor = '1s'\nstatus = 422\nrepeats = true";
+const PERMITS_REJECTION: &str = "permit.'rejection by POST' = { reason = 'nothing follows' }";
+
 #[test]
 fn only_a_line_for_rejections_lets_one_complete_a_record() {
-    let step = "[services.pay]\n[[step]]\nat = '1s'\ndo = 'fail-calls'\nnode = 'pay'\nfor = '1s'\nstatus = 422\nrepeats = true";
     let program = |record, _| write("POST", RIGHT, record) + &write("audit", "id=order-#", record);
     let rest = format!("3; fault; {}", write("POST/rejects", RIGHT, 3));
     let is_asked = |line: &str| {
-        judge_with(&format!("{line}\n{step}"), program, &ALL[..3], &rest)
+        judge_with(&format!("{line}\n{REJECTS}"), program, &ALL[..3], &rest)
             .contains("rejection by POST")
     };
     assert!(is_asked(""));
     assert!(is_asked("permit.'*' = { reason = 'a dead letter' }"));
-    assert!(!is_asked("permit.'rejection by POST' = { reason = 'nothing follows' }"));
+    assert!(!is_asked(PERMITS_REJECTION));
+}
+
+#[test]
+fn a_rejection_excuses_a_share_of_another_total_only_with_a_line_for_it() {
+    let program = |record, now| write("POST", RIGHT, record) + &sum(record, now);
+    let judge = |line: &str, rest: &str| {
+        let rest = format!("3; fault; {} {rest}", write("POST/rejects", RIGHT, 3));
+        judge_with(&format!("{line}\n{REJECTS}"), program, &ALL[..3], &rest).replace("lost 3", "")
+    };
+    assert!(judge("", "").contains("rejection by POST"));
+    assert_eq!(judge(PERMITS_REJECTION, ""), "");
+    assert!(judge(PERMITS_REJECTION, "table/0 name=revenue sum=50").contains("Shortfall"));
+}
+
+#[test]
+fn a_rejection_permits_only_the_outputs_before_it() {
+    let program = |record, _| write("POST", RIGHT, record) + &write("ship", "id=order-#", record);
+    let mut writes = [write("POST/rejects", RIGHT, 3), write("ship", "id=order-#", 3)];
+    for is_asked in [true, false] {
+        let verdict =
+            judge_with(REJECTS, program, &ALL[..3], &format!("3; fault; {}", writes.concat()));
+        assert_eq!(verdict.contains("further writes to ship after"), is_asked, "{verdict}");
+        writes.reverse();
+    }
 }
 
 /// Returns the contract of a program that writes this at its start, and whether a later write is a question.
@@ -397,8 +423,7 @@ fn with_start(start: &str, later: &str) -> (String, bool) {
         SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
     };
     let mut runs = [run(ALL, 100), run(&[1, 3, 0, 2], 200)];
-    let proposal =
-        propose(&plan, "billing", &planted(&plan), &mut runs, || run(ALL, 300), Default::default);
+    let proposal = propose_with(&plan, &mut runs, || run(ALL, 300));
     let contract = format!("{:?}", proposal.contract);
     let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));
     let events = fold(&plan, Some(&spec), &format!("{start}; {} {later}", steps(row, ALL, 0)));
@@ -468,7 +493,7 @@ fn a_generated_id_or_a_sequence_number_belongs_to_one_record() {
         (|now| format!("{}.{}ms", now % 7, now * 997), false),
         (|now| format!("20260101T000{now}"), false),
         (|now| format!("{}", 1_767_225_600 + now), false),
-        (|now| format!("batch-{}", if now / 100 == 3 { 300 } else { now }), false),
+        (|now| format!("INV-{}", if now / 100 == 3 { 300 } else { now }), true),
     ];
     for (value, is_id) in kinds {
         let write = |record: u64, now: u64| format!("POST id=order-{record} ref={}", value(now));
@@ -478,6 +503,76 @@ fn a_generated_id_or_a_sequence_number_belongs_to_one_record() {
         assert_eq!(judge("", write(3, 402)), if is_id { question } else { "" }, "{}", value(402));
         assert_eq!(judge(question, write(3, 402)), "");
         assert_eq!(judge("", format!("{0}; 3; {0}", write(3, 900))), "twice 3");
+    }
+}
+
+#[test]
+fn only_the_records_of_one_batch_may_share_its_id() {
+    let batch = |records: &[u64], id: u64, is_common: bool| {
+        let elements = records.iter().enumerate().map(|(at, record)| match is_common {
+            true => format!("rows[{at}].id=order-{record} "),
+            false => format!("rows[{at}].id=order-{record} rows[{at}].ref=INV-{id} "),
+        });
+        let envelope = format!("ref=INV-{id}").repeat(is_common.into());
+        format!("POST {}{envelope};", String::from_iter(elements))
+    };
+    for (is_common, batches, expected) in [
+        (true, &[&[1, 2, 3][..]][..], true),
+        (true, &[&[1, 2, 3], &[3]], true),
+        (true, &[&[1, 2], &[3]], false),
+        (true, &[&[1, 2], &[1, 3]], false),
+        (false, &[&[1, 2, 3]], false),
+    ] {
+        let writes =
+            String::from_iter(batches.iter().map(|records| batch(records, 900, is_common)));
+        let program = |record, now| batch(&[record], now, is_common);
+        let verdict = judge_with("", program, &[0], &format!("1; 2; 3; {writes}"));
+        assert_eq!(passes(&verdict), expected, "{writes}: {verdict}");
+    }
+}
+
+#[test]
+fn an_unusual_record_may_cause_only_what_the_records_like_it_do() {
+    // Only the first record is refunded, and nothing shows why.
+    let program = |record, _| {
+        write("POST", RIGHT, record)
+            + &write("POST", "id=order-# sku=lamp refund=yes", record).repeat((record == 0).into())
+    };
+    for (content, expected) in [("amount=25", true), ("refund=yes", false)] {
+        let rest = format!("4 unusual value.sku=null; POST id=order-4 sku=null {content}");
+        let verdict = judge_with("", program, ALL, &rest);
+        assert_eq!(passes(&verdict), expected, "{content}: {verdict}");
+    }
+}
+
+#[test]
+fn a_bad_record_may_be_passed_on_only_where_the_records_like_it_go() {
+    let copy = |sink, record| write(sink, "value.id=order-# value.n=# value.sku=lamp", record);
+    let program = |record, _| {
+        copy("topic~bills", record) + &copy("topic~refunds", record).repeat((record == 0).into())
+    };
+    for (sink, expected) in [("topic~bills", true), ("topic~refunds", false)] {
+        for (record, content) in
+            [("unusual", "value.id=order-4 value.n=4"), ("malformed", "value.id=malformed")]
+        {
+            let verdict = judge_with("", program, ALL, &format!("4 {record}; {sink} {content}"));
+            assert_eq!(passes(&verdict), expected, "{record} at {sink}: {verdict}");
+        }
+    }
+}
+
+#[test]
+fn a_hand_written_alternative_is_an_outcome_like_a_permitted_one() {
+    let effects =
+        "effect = [{ line = 'done {record}' }, { line = 'parked {record}', alternative = true }]";
+    let program = |record, now| format!("{}; done id=order-{record}", sum(record, now));
+    let plan = plan(effects);
+    let mut run = run(&plan, program, ALL, 500);
+    let spec = Arc::new(Spec::new(&plan, "billing", proposal(&plan, program).contract, &mut run));
+    for (rest, expected) in [("3; fault; parked id=order-3", false), ("3; fault", true)] {
+        let events = fold(&plan, Some(&spec), &(steps(program, &ALL[..3], 400) + rest));
+        let lacks_share = |event: &ProgramEvent| matches!(event, ProgramEvent::Deviated { .. });
+        assert_eq!(events.iter().any(lacks_share), expected, "{rest}");
     }
 }
 

@@ -8,7 +8,7 @@ use retrial_plan::Guarantee;
 use serde::Deserialize;
 
 use super::*;
-use crate::{Rerun, recording::Fact};
+use crate::{Positions, Rerun, recording::Fact};
 
 #[derive(Deserialize)]
 pub(super) struct Recorded {
@@ -22,6 +22,8 @@ pub(super) struct Recorded {
     pub runs: [Recording; 3],
     #[serde(default)]
     rerun: Rerun,
+    #[serde(default)]
+    positions: Positions,
     /// The last two of those runs are added to them.
     pub trials: Vec<Trial>,
     #[serde(skip)]
@@ -113,8 +115,12 @@ impl Recorded {
         let all = self.names.iter().map(|name| {
             let read = |run: usize| SerialRun::of(&self.runs[run], plan, name);
             let mut runs = [read(0), read(1)];
-            let proposal =
-                propose(plan, name, planted, &mut runs, || read(2), || self.rerun.clone());
+            let further = FurtherRuns {
+                backlog: &|| read(2),
+                rerun: &|| &self.rerun,
+                positions: &|| &self.positions,
+            };
+            let proposal = propose(plan, name, planted, &mut runs, &further);
             (name.clone(), Arc::new(proposal.into_spec(plan, name, &mut runs[0])))
         });
         self.specs = all.collect();

@@ -19,8 +19,8 @@ use retrial_scenario::{Scenario, contracts};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::{
-    Attribution, FinalLogs, Observation, PlantedIds, Proposal, Recording, SerialRun, Spec,
-    judge::ids::Ids, propose,
+    Attribution, FinalLogs, FurtherRuns, Observation, PlantedIds, Proposal, Recording, SerialRun,
+    Spec, judge::ids::Ids, propose,
 };
 
 fn plan(keys: &str) -> Arc<Plan> {
@@ -111,11 +111,16 @@ fn history(plan: &Plan, steps: &str) -> History {
                 None if head == "opaque" => (head, Change::Unknown("it is binary".into())),
                 None => (head, Change::Append),
             };
-            let effects = plan.groups["billing"].effect.iter().map(|it| EffectMatch {
-                effect: it.observable.to_string().into(),
-                captured: rest.contains('{').then(|| content(rest)),
-                is_partial: false,
-            });
+            let effects = plan.groups["billing"].effect.iter();
+            // Of several, each matches the writes that are named like a word of its pattern.
+            let is_only = effects.len() == 1;
+            let effects = effects
+                .filter(|own| is_only || own.observable.to_string().contains(name))
+                .map(|it| EffectMatch {
+                    effect: it.observable.to_string().into(),
+                    captured: rest.contains('{').then(|| content(rest)),
+                    is_partial: false,
+                });
             let medium = match name {
                 "log" => Medium::Printed,
                 "GET" => Medium::Query,
@@ -184,14 +189,17 @@ fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: 
 
 fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposal {
     let mut runs = [run(plan, program, &[0, 1, 2, 3], 100), run(plan, program, &[1, 3, 0, 2], 200)];
-    propose(
-        plan,
-        "billing",
-        &planted(plan),
-        &mut runs,
-        || run(plan, program, &[0, 1, 2, 3], 300),
-        Default::default,
-    )
+    propose_with(plan, &mut runs, || run(plan, program, &[0, 1, 2, 3], 300))
+}
+
+fn propose_with(
+    plan: &Plan,
+    runs: &mut [SerialRun; 2],
+    backlog: impl Fn() -> SerialRun,
+) -> Proposal {
+    let (rerun, positions) = Default::default();
+    let further = FurtherRuns { backlog: &backlog, rerun: &|| &rerun, positions: &|| &positions };
+    propose(plan, "billing", &planted(plan), runs, &further)
 }
 
 /// Returns a plan that is loaded from a file with this contract.
@@ -519,14 +527,8 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
         let mut plan = Plan::clone(&plan(&format!("[contract.billing]\n{lines}")));
         plan.producers["shop"].records = 20;
         let mut runs = [100, 200].map(|clock| run(&plan, program, &all, clock));
-        let Proposal { contract, .. } = propose(
-            &plan,
-            "billing",
-            &planted(&plan),
-            &mut runs,
-            || run(&plan, program, &all, 300),
-            Default::default,
-        );
+        let Proposal { contract, .. } =
+            propose_with(&plan, &mut runs, || run(&plan, program, &all, 300));
         let spec = Spec::new(&plan, "billing", contract, &mut runs[0]);
         spec.setup.untested.iter().map(|question| question.answer.clone()).collect::<String>()
     };

@@ -1,6 +1,7 @@
 //! Programs with state. The records 0 and 2 have one key, and 1 and 3 another.
 
 use super::*;
+use crate::Positions;
 
 fn untested(program: Program) -> Vec<String> {
     let spec = spec(&proposal(&plan(""), program).contract, program);
@@ -77,6 +78,37 @@ fn a_masked_total_is_a_question_whatever_its_first_value() {
 }
 
 #[test]
+fn a_masked_time_that_records_extend_is_a_question_in_any_format() {
+    let formats = [
+        "%s",
+        "%s000",
+        "%Y%m%d%H%M%S",
+        "%Y%m%dT%H%M%S",
+        "%Y%m%dT%H%M%SZ",
+        "%Y-%m-%dT%H:%M:%SZ",
+        "%Y-%m-%dT%H:%M:%S.000+00:00",
+        "%Y-%m-%d~%H:%M:%S",
+        "until:%Y-%m-%dT%H:%M:%S",
+        "%a,~%d~%b~%Y~%H:%M:%S~GMT",
+    ];
+    let plan = plan("");
+    for format in formats {
+        // Each record adds an hour, or else sets the time anew, with some jitter.
+        for (seconds, is_asked) in [([0, 3600, 7200, 10_800], true), ([0, 1, 0, 1], false)] {
+            let program = |_, now: u64| {
+                let second = 1_767_225_600 + (now / 100 * 7) as i64 + seconds[now as usize % 100];
+                format!(
+                    "table/0 name=licence until={}",
+                    jiff::Timestamp::from_second(second).unwrap().strftime(format)
+                )
+            };
+            let untested = proposal(&plan, program).contract.untested;
+            assert_eq!(untested.contains_key("until in table"), is_asked, "{format}: {untested:?}");
+        }
+    }
+}
+
+#[test]
 fn each_repetition_explains_one_share_of_its_own_total() {
     let write = |row, key, cents| format!("table/{row} account=key-{key} cents={cents};");
     let total = |number: u64, _| write(number % 2, number % 2, 100 * (1 + number / 2));
@@ -103,6 +135,32 @@ fn a_total_that_has_its_only_record_twice_is_a_duplicate() {
         _ => None,
     });
     assert_eq!(Vec::from_iter(deviations), [Deviation::Excess]);
+}
+
+#[test]
+fn a_checkpoint_is_a_position_only_if_other_records_lead_to_the_same() {
+    let plan = plan("");
+    let record = |steps: &str| Recording::of(&history(&plan, steps), &plan, |_| None);
+    for (all, few, expected) in [
+        ("0; state/a at=1; 1; state/a at=2", "1; state/a at=2", true),
+        ("0; 1; state/a at=2 tick=1", "1; state/a at=2 tick=1; state/a at=2 tick=2", true),
+        ("0; state/a count=1; 1; state/a count=2", "1; state/a count=1", false),
+        ("0; state/b key=key-0; 1; state/a at=2", "1; state/a at=2", false),
+        // These show nothing: no record was skipped, or the checkpoint is older than the input.
+        ("1; state/a count=1", "1; state/a count=1", false),
+        ("state/a count=0; 0; 1", "state/a count=0; 1", false),
+    ] {
+        let positions = format!("{:?}", Positions::of(&record(all), &record(few)));
+        assert_eq!(positions.contains("state"), expected, "{all}");
+    }
+}
+
+#[test]
+fn the_question_about_listed_state_outlasts_a_further_proposal() {
+    let lines = "state = ['checkpoint']\nuntested.'content of checkpoint' = 'it may hold a total'";
+    let program: Program = |number, now| format!("{}; checkpoint/0 at={now}", CHARGE(number, now));
+    let contract = proposal(&plan(&format!("[contract.billing]\n{lines}")), program).contract;
+    assert!(contract.untested.contains_key("content of checkpoint"));
 }
 
 #[test]

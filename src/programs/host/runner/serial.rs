@@ -9,17 +9,20 @@ use std::{
     time::Duration,
 };
 
-use retrial_attribution::{Inconclusive, Recording, Rerun, SerialRun, Spec, propose};
+use retrial_attribution::{
+    FurtherRuns, Inconclusive, Positions, Recording, Rerun, SerialRun, Spec, propose,
+};
 use retrial_env::WallTime;
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
 use retrial_plan::payloads::Generator;
 use retrial_plan::{
-    Action, ChaosFault, ConfigMap, ContractPlan, End, NodeRef, Plan, ProducerPlan, RunPlan,
-    ServicePlan, Span, SpanRange, Start, TextTemplate, Trigger, Victim,
+    Action, ChaosFault, ConfigMap, ContractPlan, End, NodeRef, Plan, ProducerPlan, RunPlan, SeekTo,
+    ServicePlan, Span, SpanRange, Start, Step, TextTemplate, Trigger, Victim,
 };
 use retrial_processes::StartCaches;
 use retrial_schemas::Schemas;
+use retrial_types::TopicPartition;
 use retrial_verdicts::{Trial, TrialEnd};
 
 use super::{
@@ -182,6 +185,11 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                 run(&Arc::new(varied), 2, schedule(plan, true, pace), Some(LATER), caches.clone())
             })
         });
+        let positions = LazyCell::new(|| {
+            skip_records(plan, &second, |plan, schedule| {
+                run(&Arc::new(plan), 2, schedule, Some(LATER), caches.clone())
+            })
+        });
         let (mut all, mut inconclusive) = (Specs::new(), Vec::new());
         for name in names {
             let read = |trial: &Trial| SerialRun::of(&recording(&trial.history, plan), plan, name);
@@ -193,14 +201,12 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                 }
                 (None, None) => {
                     let mut runs = [read(&first), read(&second)];
-                    let mut proposal = propose(
-                        plan,
-                        name,
-                        &planted,
-                        &mut runs,
-                        || read(&backlog),
-                        || rerun.clone(),
-                    );
+                    let further = FurtherRuns {
+                        backlog: &|| read(&backlog),
+                        rerun: &|| &rerun,
+                        positions: &|| &positions,
+                    };
+                    let mut proposal = propose(plan, name, &planted, &mut runs, &further);
                     inconclusive
                         .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
                     proposal.contract.slow = slow;
@@ -210,7 +216,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             all.insert(name.clone(), Arc::new(spec));
         }
         let file =
-            corpus::save_serial(plan, names, || [&first, &second, &backlog], || rerun.clone());
+            corpus::save_serial(plan, names, || ([&first, &second, &backlog], &rerun, &positions));
         Learnt { specs: all, caches: caches.clone(), irregular: inconclusive, file }
     };
     let usual = at_pace(is_slow);
@@ -239,7 +245,7 @@ fn schedule(plan: &Plan, is_second: bool, (silence, tail): (Duration, Duration))
         // Each part of the stories is a backlog of its own.
         order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());
     }
-    Schedule { order, delay, silence, tail: tail + plan.output_delay() }
+    Schedule { order, delay, delayed: 0, silence, tail: tail + plan.output_delay() }
 }
 
 /// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.
@@ -267,20 +273,24 @@ fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
     plan
 }
 
-/// Repeats a run with other numbers in its input, until each sample has been sent and each file has been written. The programs that
+/// The time for a checkpoint of each partition to be completed.
+const WRITES_WITHIN: Duration = Duration::from_secs(12);
+
+/// Reads a run whose transactions do not matter.
+fn observe(trial: &Trial) -> Recording {
+    Recording::of(&trial.history, &trial.plan, |_| None)
+}
+
+/// Repeats a run with other numbers in its input, until each sample has been sent and all state has been written. The programs that
 /// write files are then restarted. It must not be a run that fills the start caches, since that has another timing.
 fn repeat(trial: &Trial, run: impl FnOnce(Plan) -> Trial) -> Rerun {
-    /// The time for a checkpoint of each partition to be completed, and that for a program to start, to outlast its old session of 45 seconds, and to resume.
-    const WRITES_WITHIN: Duration = Duration::from_secs(12);
+    /// The time for a program to start, to outlast its old session of 45 seconds, and to resume.
     const RESTORES_WITHIN: Duration = Duration::from_secs(75);
-    let read = |trial: &Trial| Recording::of(&trial.history, &trial.plan, |_| None);
-    let (original, mut plan) = (read(trial), Plan::clone(&trial.plan));
-    let files = original.files();
+    let (original, mut plan) = (observe(trial), Plan::clone(&trial.plan));
     let values = plan.producers.values().map(|own| own.samples.len());
     let samples = values.chain(plan.callers.values().map(|own| own.samples.len())).sum();
-    let last = files.iter().map(|(_, at)| *at).fold(original.time_of_input(samples), Duration::max);
-    let at = Span(last + WRITES_WITHIN);
-    let machines = BTreeSet::from_iter(files.into_iter().map(|(machine, _)| machine));
+    let at = Span(original.time_of_state().max(original.time_of_input(samples)) + WRITES_WITHIN);
+    let machines = original.machines_with_files();
     let end = if machines.is_empty() { at } else { Span(at.0 + RESTORES_WITHIN) };
     (plan.run.end, plan.run.heal) = (End::At(end), false);
     for (index, machine) in machines.into_iter().enumerate() {
@@ -292,12 +302,61 @@ fn repeat(trial: &Trial, run: impl FnOnce(Plan) -> Trial) -> Rerun {
             Span::from_millis(1),
         ));
     }
+    vary_input(&mut plan);
+    Rerun::of(&original, &observe(&run(plan)), at.0)
+}
+
+/// Makes the two runs of [`Positions`]. The members are paused while most records are sent, and the second run deletes
+/// those before they resume. Then each sample is sent once more, so that the positions agree under any `auto.offset.reset`. Until the
+/// pause both runs are the same to the nanosecond, so a program draws the same random ids. `serial` shows when the input begins.
+fn skip_records(plan: &Plan, serial: &Trial, run: impl Fn(Plan, Schedule) -> Trial) -> Positions {
+    /// The time for a pending fetch to end, for the records to be sent, and for them to be processed.
+    const MARGIN: Duration = Duration::from_millis(1_500);
+    const SENT_WITHIN: Duration = Duration::from_secs(7);
+    const PROCESSED_WITHIN: Duration = Duration::from_secs(20);
+    let (mut plan, mut partitions) = (plan.clone(), BTreeSet::new());
+    for producer in plan.producers.values_mut().filter(|producer| !producer.is_program()) {
+        let samples = producer.samples.len().max(1) as u64;
+        producer.records = TRAINING_RECORDS.next_multiple_of(samples) + samples;
+        producer.partition = Some(0);
+        partitions.insert(TopicPartition::new(&*producer.topic, 0));
+    }
+    let input = observe(serial).time_of_input(0);
+    let run = |plan: &Plan, before: SeekTo, tail: Duration| {
+        let mut schedule = schedule(plan, false, (Duration::ZERO, tail));
+        let is_last = |(name, number): &(String, u64)| {
+            let ProducerPlan { records, samples, .. } = &plan.producers[name];
+            number + samples.len().max(1) as u64 >= *records
+        };
+        schedule.order.sort_by_key(is_last);
+        schedule.delay = SENT_WITHIN + MARGIN + PROCESSED_WITHIN;
+        schedule.delayed = schedule.order.partition_point(|record| !is_last(record));
+        let mut plan = with_one_member(plan, true, &schedule);
+        for member in plan.groups.values().flat_map(|group| &group.members) {
+            let (at, victim) = (input.saturating_sub(MARGIN), NodeRef::Name(member.clone()));
+            let (id, at) = (format!("pause-{member}"), Trigger::At(Span(at)));
+            let pause = Span(MARGIN + SENT_WITHIN + MARGIN);
+            plan.steps.extend(ChaosFault::Pause.steps(id, at, Victim::Node(victim), pause));
+        }
+        plan.steps.extend(partitions.iter().cloned().map(|partition| Step {
+            id: None,
+            trigger: Trigger::At(Span(input + SENT_WITHIN)),
+            action: Action::DeleteRecords { partition, before },
+            say: None,
+        }));
+        observe(&run(plan, schedule))
+    };
+    let all = run(&plan, SeekTo::Offset(0), TAIL);
+    vary_input(&mut plan);
+    Positions::of(&all, &run(&plan, SeekTo::End, TAIL + WRITES_WITHIN))
+}
+
+fn vary_input(plan: &mut Plan) {
     let values =
         plan.producers.values_mut().flat_map(|own| own.samples.iter_mut().chain([&mut own.value]));
     let bodies =
         plan.callers.values_mut().flat_map(|own| own.samples.iter_mut().chain(&mut own.body));
     values.chain(bodies).for_each(vary_numbers);
-    Rerun::of(&original, &read(&run(plan)), at.0)
 }
 
 /// Changes the last digit of each number that stands by itself, unlike one in a date, an id or a placeholder. The length stays the

@@ -44,7 +44,7 @@ pub(super) struct Changes {
     /// The hashes and the numbers of recent versions of unreadable files, the latest first.
     versions: VecDeque<(u64, u64)>,
     last_version: u64,
-    /// True if a version is named after the hash of its whole content instead.
+    /// True if a version is named after the hash of all of its content but the texts instead. That shows whether only they have changed.
     pub has_hashes: bool,
 }
 
@@ -84,10 +84,15 @@ impl Changes {
     /// `content` is that of the file. The texts near its end show whether it has the ids of records, and the number
     /// of its version, such as `(v3)`, whether that end has occurred recently. A hash would put each random byte into the digest.
     pub fn push_unknown(&mut self, path: &Arc<Path>, why: &str, content: &[u8]) {
-        let end = &content[content.len().saturating_sub(SEARCHED_BYTES)..];
-        let texts = end.split(|byte| !byte.is_ascii_graphic()).filter(|text| text.len() > 4);
+        let (start, end) = content.split_at(content.len().saturating_sub(SEARCHED_BYTES));
+        let runs = end.chunk_by(|one, other| one.is_ascii_graphic() == other.is_ascii_graphic());
+        let is_text = |run: &&[u8]| run[0].is_ascii_graphic() && run.len() > 4;
+        let texts = runs.clone().filter(is_text);
+        let rest = runs.map(|run| if is_text(&run) { b"(text)" } else { run });
         let version = (!end.is_empty()).then(|| match self.has_hashes {
-            true => format!("({:016x})", xxh3_64(content)),
+            true => {
+                format!("({:016x})", xxh3_64(&[start, &Vec::from_iter(rest).concat()].concat()))
+            }
             false => format!("(v{})", self.version(xxh3_64(end))),
         });
         let texts = texts.chain(version.as_ref().map(String::as_bytes));

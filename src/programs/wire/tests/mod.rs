@@ -82,8 +82,7 @@ impl Process {
     }
 
     fn note(&mut self, events: &[(NodeName, EventKind)]) {
-        let offsets = ProgramEvent::ReadBack { output: ProgramEvent::offsets_of("app") };
-        for (node, event) in events.iter().filter(|(_, event)| event.program() != Some(&offsets)) {
+        for (node, event) in events {
             let node = node.strip_prefix("app").unwrap();
             self.events.push(format!("{node} {}", text(event)).trim().to_owned());
         }
