@@ -108,8 +108,10 @@ def main():
     parser.add_argument("name", nargs="?", default="*", help="the recordings to make, such as 'truth-*' (default: all)")
     parser.add_argument("--retrial", type=Path, default=ROOT / "target/debug/retrial")
     parser.add_argument("--run", nargs=argparse.REMAINDER, help="record this command of Retrial under the name, such as: run my.scenario.toml")
-    options = parser.parse_args()
-    own = [(options.name, lambda retrial: run([retrial, *options.run], "."))]
+    # argparse would end the remainder at the `--` of a check.
+    end = sys.argv.index("--") if "--" in sys.argv else len(sys.argv)
+    options = parser.parse_args(sys.argv[1:end])
+    own = [(options.name, lambda retrial: run([retrial, *options.run, *sys.argv[end:]], "."))]
     selected = own if options.run else [source for source in sources() if fnmatch(source[0], options.name)]
     if not selected:
         parser.error(f"no recording matches; there are: {', '.join(name for name, _ in sources())}")

@@ -3,21 +3,11 @@
 from service import *
 
 
-def post(url, body):
-    try:
-        call("POST", url, body)
-    except urllib.error.HTTPError as error:
-        if error.code != 422:
-            raise
-        return False
-    return True
-
-
 def handle(_, order):
-    if not retry(post, "http://pay/charges", {"order": order["id"], "amount": order["amount"]}):
+    if not is_accepted("http://pay/charges", {"order": order["id"], "amount": order["amount"]}):
         retry(send, "orders-dlq", order["id"], order)
         print("BUG", flush=True)
-    if not retry(post, "http://shipping/parcels", {"order": order["id"]}):
+    if not is_accepted("http://shipping/parcels", {"order": order["id"]}):
         retry(send, "orders-dlq", order["id"], order)
 
 
