@@ -188,8 +188,13 @@ impl Judge<'_> {
             (self.class(work).sample(self.plan), LazyCell::new(move || self.most_similar(work)));
         let caused = destination.templates.iter().enumerate().filter(move |(template, cause)| {
             let owes = |other: &InputIndex| {
-                self.owed(destination, *other)
-                    .any(|(_, own)| own.is_named && own.template == *template)
+                let known =
+                    Known { input: Some(self.ledger.inputs[*other].slots()), previous: None };
+                self.owed(destination, *other).any(|(_, own)| match &own.fields {
+                    // Its id may be too short to show.
+                    Some(fields) if !own.is_named => read(&cause.content, fields, known).is_some(),
+                    _ => own.template == *template,
+                })
             };
             cause.sample.as_ref().is_none_or(|own| *own == sample)
                 && (cause.times != Some(0) || (!similar.is_empty() && similar.iter().all(owes)))
