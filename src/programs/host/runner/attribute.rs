@@ -41,23 +41,12 @@ impl Attributor {
 
     /// Returns how the totals differ from the serial runs. `changed` is the time at which that may last have changed.
     pub fn deviations(&self, changed: Instant) -> Vec<Deviation> {
-        let mut last = self.last.lock();
-        last.take_if(|it| it.0 != changed);
-        last.get_or_insert_with(|| {
-            (changed, self.attribution.lock().deviations(&FinalLogs::default()))
-        })
-        .1
-        .clone()
+        cached(&self.last, changed, || self.attribution.lock().deviations(&FinalLogs::default()))
     }
 
     /// Returns what is missing so far, although no checker waits for it.
     pub fn awaited(&self, changed: Instant) -> Option<Awaited> {
-        let mut last = self.awaited.lock();
-        last.take_if(|it| it.0 != changed);
-        last.get_or_insert_with(|| {
-            (changed, self.attribution.lock().awaited(&FinalLogs::default()))
-        })
-        .1
+        cached(&self.awaited, changed, || self.attribution.lock().awaited(&FinalLogs::default()))
     }
 
     /// Adds what can be derived only from the finished history.
@@ -66,6 +55,17 @@ impl Attributor {
         let derived = self.attribution.lock().finish(&logs.unwrap_or_default());
         derived.into_iter().for_each(|it| history.append(it.node, it.cause, it.event.into()));
     }
+}
+
+/// Returns a value that is computed once for each time of a change.
+fn cached<T: Clone>(
+    cache: &Lock<Option<(Instant, T)>>,
+    changed: Instant,
+    compute: impl FnOnce() -> T,
+) -> T {
+    let mut last = cache.lock();
+    last.take_if(|(at, _)| *at != changed);
+    last.get_or_insert_with(|| (changed, compute())).1.clone()
 }
 
 impl Watcher for Attributor {
