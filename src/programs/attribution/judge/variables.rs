@@ -13,7 +13,7 @@ use crate::judge::{
     items::Item,
     ledger::Write,
     spec::Destination,
-    template::{Known, bind, read, words},
+    template::{Known, MASKED, Template, bind, read, words},
     totals::Finding,
     unexpected::Remains,
 };
@@ -146,6 +146,15 @@ fn dangling<'b, 'r>(
     unknown.or(places.last()?.last().filter(|_| !places[0].iter().any(is_everywhere))).copied()
 }
 
+/// Returns a template that also matches an entry whose totals repeated work has increased.
+fn with_any_numbers(content: &Template) -> Template {
+    let fields = content.iter().map(|(name, pattern)| match pattern.parse::<f64>() {
+        Ok(_) => (name.clone(), MASKED.to_owned()),
+        Err(_) => (name.clone(), pattern.clone()),
+    });
+    fields.collect()
+}
+
 /// Returns the values of each variable, by their owners.
 fn bindings<'r>(remains: &Remains<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Places<'r>>> {
     let (judge, ledger) = (remains.judge, remains.judge.ledger);
@@ -158,7 +167,9 @@ fn bindings<'r>(remains: &Remains<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Plac
     for destination in destinations {
         let mut add = |owner, (position, template): (_, usize), write, item: &Item, known| {
             let content = &destination.templates[template].content;
-            let is_match = read(content, &item.fields, known).is_some();
+            let is_match = read(content, &item.fields, known).is_some()
+                || (destination.compared(&item.fields).is_none()
+                    && read(&with_any_numbers(content), &item.fields, known).is_some());
             for (field, pattern) in content.iter().filter(|_| is_match) {
                 let actual = item.fields.get(field).map_or(Vec::new(), |value| words(value));
                 let pairs = words(pattern).into_iter().zip(actual);

@@ -507,6 +507,18 @@ fn a_generated_id_or_a_sequence_number_belongs_to_one_record() {
 }
 
 #[test]
+fn a_duplicate_hides_no_shared_id() {
+    let row = |record, id: u64, amount| {
+        write("table/#", &format!("id=order-# ref=INV-{id} amount={amount}"), record)
+    };
+    for (id, expected) in [(403, true), (402, false)] {
+        let rest = format!("3; {}", row(3, id, 50));
+        let verdict = judge_with("", |record, now| row(record, now, 25), ALL, &rest);
+        assert_eq!(passes(&verdict), expected, "{verdict}");
+    }
+}
+
+#[test]
 fn only_the_records_of_one_batch_may_share_its_id() {
     let batch = |records: &[u64], id: u64, is_common: bool| {
         let elements = records.iter().enumerate().map(|(at, record)| match is_common {
