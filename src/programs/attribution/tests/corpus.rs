@@ -190,10 +190,10 @@ impl<'t> Tally<'t> {
         for Observation { node, fact, .. } in &trial.recording.observations {
             match fact {
                 Fact::Sent(record @ RecordId { producer, number, .. }, topic)
-                    if reads(topic)
-                        && trial.logs.is_required(name, producer, *number)
-                        && trial.logs.copies(record) > 0 =>
+                    if reads(topic) && trial.logs.copies(record) > 0 =>
                 {
+                    let is_required = trial.logs.is_required(name, producer, *number);
+                    waived.extend((!is_required).then(|| id(record)));
                     expected.insert(
                         id(record),
                         setup.owed_by(producer, *number).or(setup.owed_by_topic.get(topic)),
@@ -275,13 +275,15 @@ impl<'t> Tally<'t> {
     fn conclude(&self, verdict: &mut Verdict) {
         let alternatives = Vec::from_iter(self.spec.alternatives());
         for (input, owed) in &self.expected {
-            let is_due = !self.waived.contains(input) && !self.originals.contains_key(input);
+            let is_due = !self.originals.contains_key(input);
             let Some(owed) = owed.filter(|owed| is_due && !owed.is_empty()) else { continue };
             let count =
                 |effect: &usize| self.actual.get(&(input.clone(), *effect)).copied().unwrap_or(0);
             let outcomes =
                 owed.iter().map(count).min().unwrap() + alternatives.iter().map(count).sum::<i64>();
-            if outcomes == 0 {
+            // As for the checkers, a waiver excuses a loss and no duplicate.
+            let is_waived = self.waived.contains(input);
+            if outcomes == 0 && !is_waived {
                 verdict.missing.get_or_insert(format!("{input:?}"));
             }
             if outcomes > 1 || owed.iter().any(|effect| count(effect) > 1) {
