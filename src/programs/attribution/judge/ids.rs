@@ -174,6 +174,22 @@ pub(crate) fn time(word: &str) -> Option<f64> {
     Some(date.duration_since(Date::constant(1970, 1, 1)).as_secs_f64() + clock)
 }
 
+/// Returns the seconds of the time in a word: since 1970 or, for a time of day without its date, since midnight.
+pub(crate) fn seconds(word: &str) -> Option<f64> {
+    let parts = Vec::from_iter(word.split(':'));
+    let two = |digits: Option<&str>| digits.filter(|own| has_digit(own))?.parse::<f64>().ok();
+    let clock = (1..parts.len()).find_map(|at| {
+        let hour = two(parts[at - 1].get(parts[at - 1].len().checked_sub(2)?..))?;
+        let second = two(parts.get(at + 1).and_then(|own| own.get(..2))).unwrap_or(0.0);
+        Some((hour, 60.0 * two(parts[at].get(..2))? + second))
+    });
+    match (words(word).find_map(time), clock) {
+        // The word of the date has the hour.
+        (Some(date), clock) => Some(date + clock.map_or(0.0, |(_, rest)| rest)),
+        (None, clock) => clock.map(|(hour, rest)| 3600.0 * hour + rest),
+    }
+}
+
 pub(crate) fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {
     texts.into_iter().flat_map(words).map(str::to_lowercase).collect()
 }

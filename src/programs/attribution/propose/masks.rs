@@ -15,7 +15,7 @@ use super::{
     templates::Example,
 };
 use crate::judge::{
-    ids::{self, has_digit, time},
+    ids::{has_digit, seconds},
     ledger::Write,
     serial::SerialRun,
     template::{Fields, MASKED, increment, is_null, words},
@@ -121,22 +121,6 @@ fn accumulates(values: &[(u64, f64)]) -> bool {
     // Two equal steps may add up to a little less after rounding.
     (last - first).abs() > 1.99 * largest
         && (last - first - (until - since) as f64 / 1e9).abs() > largest
-}
-
-/// Returns the seconds of the time in a word: since 1970 or, for a time of day without its date, since midnight.
-pub(super) fn seconds(word: &str) -> Option<f64> {
-    let parts = Vec::from_iter(word.split(':'));
-    let two = |digits: Option<&str>| digits.filter(|own| has_digit(own))?.parse::<f64>().ok();
-    let clock = (1..parts.len()).find_map(|at| {
-        let hour = two(parts[at - 1].get(parts[at - 1].len().checked_sub(2)?..))?;
-        let second = two(parts.get(at + 1).and_then(|own| own.get(..2))).unwrap_or(0.0);
-        Some((hour, 60.0 * two(parts[at].get(..2))? + second))
-    });
-    match (ids::words(word).find_map(time), clock) {
-        // The word of the date has the hour.
-        (Some(date), clock) => Some(date + clock.map_or(0.0, |(_, rest)| rest)),
-        (None, clock) => clock.map(|(hour, rest)| 3600.0 * hour + rest),
-    }
 }
 
 /// Returns the [`seconds`] of some [`changes`]. A time of day goes on counting after midnight.

@@ -59,7 +59,7 @@ pub(crate) use self::{
 pub use self::{
     hints::{hint, looks_like_work},
     ids::PlantedIds,
-    rerun::{Positions, Rerun},
+    rerun::{FurtherRuns, Positions, Rerun},
 };
 use crate::judge::{
     declared::Declared,
@@ -101,17 +101,6 @@ pub struct Inconclusive {
     output: String,
     /// True if they disagree about whether it exists.
     is_disagreement: bool,
-}
-
-/// The runs that only some proposals need. Each function makes its runs when it is first called.
-pub struct FurtherRuns<'r> {
-    /// One member, first without input and then with all records at once. It is needed if an output may come from a timer, or if a
-    /// value may belong to a batch.
-    pub backlog: &'r dyn Fn() -> SerialRun,
-    /// It is needed if a file may be state, or if a number or a time is masked.
-    pub rerun: &'r dyn Fn() -> &'r Rerun,
-    /// They are needed if a group has state that cannot be compared.
-    pub positions: &'r dyn Fn() -> &'r Positions,
 }
 
 /// Proposes the contract of a group or a caller.

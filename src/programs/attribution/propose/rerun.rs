@@ -10,14 +10,22 @@ use retrial_history::{Change, Content, Field, Medium, NodeName, Output, Source};
 use retrial_types::TopicName;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    hints::{embedded_database, hint},
-    masks::seconds,
-};
+use super::hints::{embedded_database, hint};
 use crate::{
-    judge::{items::without_indices, template::words},
+    judge::{ids::seconds, items::without_indices, serial::SerialRun, template::words},
     recording::{Fact, Recording},
 };
+
+/// The runs that only some proposals need. Each function makes its runs when it is first called.
+pub struct FurtherRuns<'r> {
+    /// One member, first without input and then with all records at once. It is needed if an output may come from a timer, or if a
+    /// value may belong to a batch.
+    pub backlog: &'r dyn Fn() -> SerialRun,
+    /// It is needed if a file may be state, or if a number or a time is masked.
+    pub rerun: &'r dyn Fn() -> &'r Rerun,
+    /// They are needed if a group has state that cannot be compared.
+    pub positions: &'r dyn Fn() -> &'r Positions,
+}
 
 /// Some writes, each with its virtual time in nanoseconds.
 type Writes<'r> = Vec<(u64, &'r Output)>;

@@ -15,12 +15,11 @@ use retrial_history::Field;
 use retrial_plan::{ContractPlan, Plan, Untested, matches_pattern};
 
 use super::{
-    FurtherRuns,
     hints::{
         embedded_database, has_ids, has_only_offsets, has_snapshots, is_changelog, is_file,
         is_opaque, of_destination,
     },
-    rerun::entry_of,
+    rerun::{FurtherRuns, entry_of},
 };
 use crate::judge::{
     ids::has_digit, items::payload, ledger::Write, serial::SerialRun, template::has_mask,
