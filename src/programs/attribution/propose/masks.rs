@@ -9,6 +9,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use retrial_env::WallTime;
+
 use super::{
     hints::{has_time, is_binary},
     rerun::Rerun,
@@ -23,6 +25,9 @@ use crate::judge::{
 
 /// The smallest number that is taken for a generated id. Nearly all of 64 bits are larger, and a quota in bytes is not.
 const SMALLEST_ID: f64 = 1e17;
+
+/// In seconds.
+const DAY: f64 = 86_400.0;
 
 /// A field, and the position of a word in it.
 type Place<'f> = (&'f str, usize);
@@ -60,12 +65,23 @@ pub(super) fn hiding_work<'r>(
         let is_changed = entries.values().any(|own| records_change(run, own, place, &backlog));
         entries.retain(|_, own| numbers(run, own).is_some());
         is_changed
+            || is_deadline(series)
             || is_running_sum(run, &mut Vec::from_iter(entries.into_values().flatten()))
             || series
                 .iter()
                 .any(|(own, _)| rerun().has_varied_word(&own.observed.write.output, place))
     });
     all.into_keys().map(|(name, _)| name.to_owned()).collect()
+}
+
+/// True if each word is a time that lies further ahead of its write than any time zone explains. The program has computed it, like
+/// an expiry or a due date, and a wrong one would not show.
+fn is_deadline(series: &[(&Example<'_>, &str)]) -> bool {
+    series.iter().all(|(example, word)| {
+        let now =
+            WallTime::SIMULATION_START.0 as f64 / 1e3 + example.observed.write.at as f64 / 1e9;
+        seconds(word).is_some_and(|time| time > now + 0.75 * DAY)
+    })
 }
 
 /// True if a word of one entry has had several values, and nothing but the records explains that. Other explanations are the
@@ -125,7 +141,6 @@ fn accumulates(values: &[(u64, f64)]) -> bool {
 
 /// Returns the [`seconds`] of some [`changes`]. A time of day goes on counting after midnight.
 fn times(changes: &[(u64, &str)]) -> Vec<(u64, f64)> {
-    const DAY: f64 = 86_400.0;
     let mut all = Vec::<(u64, f64)>::new();
     for (at, own) in changes.iter().filter_map(|(at, word)| Some((*at, seconds(word)?))) {
         let previous = all.last().filter(|_| own < DAY).map_or(own, |(_, previous)| *previous);

@@ -299,8 +299,8 @@ fn add(
             .extend((found.mask != contract.mask_of(output)).then(|| (name.clone(), found.mask)));
     }
     new.causes.extend(found.causes);
-    let why = "it differs between two runs without faults, and records seem to change it. If it is a total, let it depend only on \
-               the records of one key, and not on time or chance";
+    let why = "it differs between two runs without faults, so a wrong value would not show. But it is a deadline, or records seem to \
+               change it. To have it compared, compute it only from the records of one key, and not from the clock or by chance";
     let hidden = found.hidden.iter().map(|field| Untested::Masked(output, field).to_string());
     new.untested.extend(hidden.map(|name| (name, why.into())));
     let required =

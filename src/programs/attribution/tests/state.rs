@@ -109,6 +109,17 @@ fn a_masked_time_that_records_extend_is_a_question_in_any_format() {
 }
 
 #[test]
+fn a_masked_deadline_is_a_question_although_one_record_sets_it() {
+    for (hours, is_asked) in [(0, false), (14, false), (24, true), (30 * 24, true)] {
+        let program = |number, now: u64| {
+            format!("table/{number} id=order-{number} until={}", 1_767_225_600 + 3600 * hours + now)
+        };
+        let untested = proposal(&plan(""), program).contract.untested;
+        assert_eq!(untested.contains_key("until in table"), is_asked, "{hours}: {untested:?}");
+    }
+}
+
+#[test]
 fn each_repetition_explains_one_share_of_its_own_total() {
     let write = |row, key, cents| format!("table/{row} account=key-{key} cents={cents};");
     let total = |number: u64, _| write(number % 2, number % 2, 100 * (1 + number / 2));
