@@ -11,7 +11,7 @@ use crate::{
     judge::{
         Eligible,
         ids::InputIndex,
-        ledger::{Rejection, unmirrored},
+        ledger::{Match, Rejection, unmirrored},
         template::contrast,
     },
     recording::Observation,
@@ -90,26 +90,20 @@ impl Subject {
     fn on_rejection(&mut self, event: &Observation, output: &Output, error: &Arc<str>) {
         self.ledger.has_bad_record |= self.is_permanent(error);
         for (work, effects) in self.judge().rejected(output) {
-            self.emit_about(
-                self.in_hand(work, &output.by),
-                event.id,
-                |Delivery { partition, offset, .. }| ProgramEvent::ProcessingFailed {
-                    partition,
-                    offset,
-                    error: error.clone(),
-                },
-            );
+            let in_hand = self.in_hand(work, &output.by);
+            self.emit_about(in_hand, event.id, |Delivery { partition, offset, .. }| {
+                ProgramEvent::ProcessingFailed { partition, offset, error: error.clone() }
+            });
             let is_asked = self
                 .spec
                 .destinations
                 .get(&output.destination)
                 .is_some_and(|destination| destination.asked.is_some());
             if self.is_permanent(error) && !is_asked {
-                let (by, receipt) =
-                    (output.destination.clone(), self.in_hand(work, &output.by).receipt);
+                let (by, receipt) = (output.destination.clone(), in_hand.receipt);
                 let first = Rejection { by, event: event.id, receipt, effects: Vec::new() };
                 self.ledger.inputs[work].rejection.get_or_insert(first).effects.extend(effects);
-                self.waive(work, event, output);
+                self.waive(in_hand, event);
             }
         }
     }
@@ -122,13 +116,12 @@ impl Subject {
         })
     }
 
-    fn waive(&mut self, work: InputIndex, event: &Observation, output: &Output) {
-        let input = &self.ledger.inputs[work];
+    fn waive(&mut self, matched: Match, event: &Observation) {
+        let input = &self.ledger.inputs[matched.work];
         if let Some(record) =
             input.receipts.first().and_then(|receipt| receipt.delivery.record.clone())
             && self.ledger.waived.insert(input.origin.clone(), None).is_none()
         {
-            let matched = self.in_hand(work, &output.by);
             self.emit_about(matched, event.id, |_| ProgramEvent::Waived { record, with: None });
             self.emit_about(matched, event.id, super::subject::processed);
         }

@@ -197,7 +197,7 @@ impl Subject {
     /// True if an input has none of its outcomes so far.
     pub(super) fn is_incomplete(&self, work: InputIndex) -> bool {
         let (judge, has) = (self.judge(), |effect| self.ledger.inputs[work].count(effect) > 0);
-        !judge.missing(work, has).is_empty() && !judge.has_other_outcome(work, has)
+        judge.lacks_effect(work) && !judge.has_other_outcome(work, has)
     }
 
     /// Returns the number of an input if it is a request of this caller, or an item.

@@ -111,10 +111,17 @@ impl Judge<'_> {
             items.iter().filter(|item| item.named.is_empty() || item.named.contains(&work));
         match spec.destinations.get(&output.destination) {
             Some(destination) => {
-                let is_reached = self.caused_by_similar(destination, work).next().is_some();
+                let similar = self.most_similar(work);
+                let causes = self.caused_by(&similar, destination, work);
+                let is_varied = |item: &Item| {
+                    similar.first().is_some_and(|usual| {
+                        self.is_usual_but_varied(&causes, item, [*usual, work])
+                    })
+                };
                 own.all(|item| {
                     is_permitted(item)
-                        || (is_reached && self.passes_on(destination, write, item, work))
+                        || is_varied(item)
+                        || (!causes.is_empty() && self.passes_on(destination, write, item, work))
                 })
             }
             None => is_usual || self.is_dead_letter(write, work) || own.all(is_permitted),
@@ -142,9 +149,6 @@ impl Judge<'_> {
                 difference.values().all(|value| is_null(value))
                     || is_usual_without_key(destination, item, input)
             }
-            Some(Irregularity::Unusual) if self.is_usual_but_varied(destination, item, work) => {
-                true
-            }
             _ => self.has_copy(write, work) && self.has_only_copy(destination, item, input),
         }
     }
@@ -153,15 +157,18 @@ impl Judge<'_> {
     /// No serial run shows what the program should compute from that value, so nothing else may differ.
     fn is_usual_but_varied(
         &self,
-        destination: &Destination,
+        causes: &[&CausedOutput],
         item: &Item,
-        work: InputIndex,
+        [usual, work]: [InputIndex; 2],
     ) -> bool {
-        let (inputs, nearest) = (&self.ledger.inputs, self.most_similar(work));
-        let is_own = item.named.iter().all(|named| *named == work);
-        let Some(usual) = nearest.first().filter(|_| is_own) else { return false };
-        let variations = Variations::between(&inputs[*usual], &inputs[work]);
-        self.caused_by_similar(destination, work).any(|cause| {
+        let inputs = &self.ledger.inputs;
+        if self.ledger.defect(work) != Some(Irregularity::Unusual)
+            || item.named.iter().any(|named| *named != work)
+        {
+            return false;
+        }
+        let variations = Variations::between(&inputs[usual], &inputs[work]);
+        causes.iter().any(|cause| {
             let expected = instantiate(&cause.content, inputs[work].slots());
             let different = differences(&item.fields, &expected);
             item.fields.keys().chain(expected.keys()).all(|name| {
@@ -178,14 +185,14 @@ impl Judge<'_> {
     }
 
     /// Returns the outputs of a bad record's sample at a destination. One that only some records cause, such as a refund, is among
-    /// them only if all of the most similar records cause it.
-    fn caused_by_similar<'d>(
+    /// them only if all of the `similar` records cause it.
+    fn caused_by<'d>(
         &self,
+        similar: &[InputIndex],
         destination: &'d Destination,
         work: InputIndex,
-    ) -> impl Iterator<Item = &'d CausedOutput> {
-        let (sample, similar) =
-            (self.class(work).sample(self.plan), LazyCell::new(move || self.most_similar(work)));
+    ) -> Vec<&'d CausedOutput> {
+        let sample = self.class(work).sample(self.plan);
         let caused = destination.templates.iter().enumerate().filter(move |(template, cause)| {
             let owes = |other: &InputIndex| {
                 let known =
@@ -199,7 +206,7 @@ impl Judge<'_> {
             cause.sample.as_ref().is_none_or(|own| *own == sample)
                 && (cause.times != Some(0) || (!similar.is_empty() && similar.iter().all(owes)))
         });
-        caused.map(|(_, cause)| cause)
+        caused.map(|(_, cause)| cause).collect()
     }
 
     /// Returns the usual records of a bad one's sample that share the most words with it.

@@ -17,9 +17,6 @@ use crate::judge::{
 /// charge went to a dead-letter topic, or was declined, may be neither of its two outcomes.
 pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
     let judge @ Judge { spec, ledger, .. } = remains.judge;
-    let is_incomplete = |work: InputIndex| {
-        !judge.missing(work, |effect| ledger.inputs[work].count(effect) > 0).is_empty()
-    };
     // The inputs that were put aside, each with its latest delivery then.
     let (mut diverted, mut later) = (BTreeMap::new(), Vec::new());
     for write in remains.writes() {
@@ -39,7 +36,7 @@ pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
                 || rejection.is_some_and(|own| own.event < write.event && own.receipt == receipt)
         };
         if spec.required().any(|destination| destination.name == write.output.destination)
-            && own.any(|(work, receipt)| has_ended(work, receipt) && is_incomplete(work))
+            && own.any(|(work, receipt)| has_ended(work, receipt) && judge.lacks_effect(work))
         {
             later.push(write);
         }

@@ -20,6 +20,11 @@ impl Judge<'_> {
         usual
     }
 
+    /// True if an input lacks an effect of the usual outcome so far.
+    pub fn lacks_effect(&self, work: InputIndex) -> bool {
+        !self.missing(work, |effect| self.ledger.inputs[work].count(effect) > 0).is_empty()
+    }
+
     /// True if an input has another outcome than the usual one.
     pub fn has_other_outcome(&self, work: InputIndex, has: impl Fn(usize) -> bool) -> bool {
         self.is_put_aside(work, &has)
