@@ -455,14 +455,20 @@ fn attempt(
     let name = &*target.output.destination;
     let permits_further = target.contract.waive.contains_key(&format!("further writes to {name}"));
     let completes = |other: &Target<'_>| match other.permitted.map(|permitted| permitted.when) {
-        Some(Occasion::BadRecord) => target.ids().iter().any(|id| has_word(other.output, id)),
+        Some(Occasion::BadRecord) => target.ids().iter().any(|id| {
+            let outputs = trial.recording.observations.iter().filter_map(output);
+            let mut rejected = outputs.filter(
+                |own| matches!(&own.change, Change::Rejected(error) if error.ends_with(" 422")),
+            );
+            has_word(other.output, id) && rejected.any(|own| has_word(own, id))
+        }),
         _ => other.is_alternative() && !other.ids().is_disjoint(&target.ids()),
     };
     let mut replacements = match mutation {
         _ if permits_further && (mutation == Add || before.duplicate.is_some()) => return None,
         // One of two equal outputs may go.
         Drop if before.duplicate.is_some() || before.may_have_duplicate => return None,
-        // An alternative or a dead letter in `permit` completes its record without it.
+        // An alternative in `permit` completes its record without it, and so does the dead letter of a rejected record.
         Drop if !target.is_alternative() && targets.iter().any(completes) => return None,
         Exchange => target.exchange(targets, choices)?,
         Reuse => vec![(target.at, target.reuse(targets, choices)?)],
