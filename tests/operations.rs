@@ -3,8 +3,7 @@
 use crate::discovery::{Project, assert_has};
 
 const PROGRAM: &str = include_str!("fixtures/programs/operated.py");
-const SAMPLE: &str =
-    r#"{"topic": "orders", "key": "ORD-10482", "payload": {"id": "ORD-10482", "amount": 25}}"#;
+const SAMPLE: &str = r#"{"topic": "orders", "key": "ORD-10482", "payload": {"id": "ORD-10482", "amount": 25, "country": "DE"}}"#;
 
 /// Checks the program in a mode, and returns all that is printed.
 #[track_caller]
@@ -123,6 +122,9 @@ fn work_among_state_does_not_pass() {
         ("count", "content of file checkpoints/latest is not tested"),
         ("settled", "content of file checkpoints/latest is not tested"),
         ("first-amount", "content of file revenue.bin is not tested"),
+        ("first-word", "content of file revenue.bin is not tested"),
+        ("words", "content of file checkpoints/latest is not tested"),
+        ("errors", "content of file checkpoints/latest is not tested"),
         ("in-queue", "revenue.bin is not tested"),
         ("refund", "checkpoints/refund.json"),
     ] {

@@ -26,7 +26,7 @@ mod tests;
 pub use fold::{Attribution, Awaited, Derived};
 pub use judge::{serial::SerialRun, spec::Spec};
 pub use propose::{
-    FurtherRuns, Inconclusive, PlantedIds, Positions, Proposal, Rerun, hint, looks_like_work,
+    EqualOutputs, FurtherRuns, Inconclusive, PlantedIds, Proposal, Rerun, hint, looks_like_work,
     propose,
 };
 pub use recording::{FinalLogs, Observation, Recording};

@@ -45,13 +45,13 @@ impl Doubt {
     }
 }
 
-/// True if a pattern for the program's state matches a write that has the id of a record, at an output that the serial run lacks.
-/// The pattern is meant for further checkpoints, and this may be a refund beside them.
+/// True if a write to the program's state has the id of a record, where the serial run has none. That may be a refund beside the
+/// checkpoints, or a list of failed records in one.
 fn is_work_among_state(Judge { spec, ledger, .. }: &Judge<'_>, write: &Write) -> bool {
     let (contract, name) = (&spec.setup.contract, &*write.output.destination);
-    contract.state_pattern(name).is_some_and(|pattern| pattern != name)
+    contract.state_pattern(name).is_some()
         && longest_match(&contract.waive, name).is_none()
-        && spec.setup.select(Some(name)).next().is_none()
+        && !spec.queues.contains(name)
         && !ledger.named_in(&write.output.content).is_empty()
 }
 

@@ -47,6 +47,8 @@ pub struct Spec {
     /// The same for a single output.
     pub(crate) other_single: Layout,
     pub(crate) reads: BTreeSet<Arc<str>>,
+    /// The state in which the serial run has the id of a record.
+    pub(crate) queues: BTreeSet<Arc<str>>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
     /// The indices of those whose outputs all go to required destinations.
@@ -176,6 +178,11 @@ impl Spec {
         }
         spec.other_single = spec.other_batch.clone();
         spec.other_single.is_whole = true;
+        let state = run.ledger.writes.iter().map(|write| &write.output).filter(|output| {
+            setup.contract.state_pattern(&output.destination).is_some()
+                && !run.ledger.named_in(&output.content).is_empty()
+        });
+        spec.queues = state.map(|output| output.destination.clone()).collect();
         let mut differences = gone(&setup.contract, run);
         for output in run.destinations() {
             let standing = match Destination::new(output, &setup.contract, run) {

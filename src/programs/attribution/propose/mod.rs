@@ -59,7 +59,7 @@ pub(crate) use self::{
 pub use self::{
     hints::{hint, looks_like_work},
     ids::PlantedIds,
-    rerun::{FurtherRuns, Positions, Rerun},
+    rerun::{EqualOutputs, FurtherRuns, Rerun},
 };
 use crate::judge::{
     declared::Declared,

@@ -21,10 +21,12 @@ pub struct FurtherRuns<'r> {
     /// One member, first without input and then with all records at once. It is needed if an output may come from a timer, or if a
     /// value may belong to a batch.
     pub backlog: &'r dyn Fn() -> SerialRun,
-    /// It is needed if a file may be state, or if a number or a time is masked.
+    /// It is needed if a file may be state, or if a number is masked.
     pub rerun: &'r dyn Fn() -> &'r Rerun,
-    /// They are needed if a group has state that cannot be compared.
-    pub positions: &'r dyn Fn() -> &'r Positions,
+    /// See [`EqualOutputs::of_repetition`]. It is needed if only the first records change some state.
+    pub metadata: &'r dyn Fn() -> &'r EqualOutputs,
+    /// See [`EqualOutputs::of_positions`]. They are needed if a group has state that cannot be compared.
+    pub positions: &'r dyn Fn() -> &'r EqualOutputs,
 }
 
 /// Some writes, each with its virtual time in nanoseconds.
@@ -105,17 +107,30 @@ impl Recording {
     }
 }
 
-/// The outputs of groups that hold nothing but a position in their input.
-///
-/// A checkpoint cannot be read, but a position is the same whichever records have led to it. So two runs end at the same offsets.
-/// One receives many records, and the other only the last of each sample, with other numbers in it. A count, a total, or anything
-/// else that is computed from the records, would differ between them.
+/// The outputs that end alike in two runs with different records, and so have nothing from those.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Positions(pub(super) BTreeSet<Arc<str>>);
+pub struct EqualOutputs(pub(super) BTreeSet<Arc<str>>);
 
-impl Positions {
-    /// `few` should last longer than `all`, so that it has each checkpoint that a timer takes in that.
-    pub fn of(all: &Recording, few: &Recording) -> Self {
+impl EqualOutputs {
+    /// Compares a serial run with its repetition, which has other words in its records and ends at this virtual time. An output
+    /// must have been written since the first input.
+    pub fn of_repetition(original: &Recording, again: &Recording, end: Duration) -> Self {
+        let (input, others) = (original.time_of_input(0), again.written_before(end));
+        let mut all = original.written_before(end);
+        all.retain(|name, writes| {
+            let follows_input = writes.iter().any(|(at, _)| Duration::from_nanos(*at) >= input);
+            follows_input && others.get(name).is_some_and(|others| ends_like(writes, others, input))
+        });
+        EqualOutputs(all.into_keys().cloned().collect())
+    }
+
+    /// Finds the outputs of groups that hold nothing but a position in their input.
+    ///
+    /// A checkpoint cannot be read, but a position is the same whichever records have led to it. So two runs end at the same offsets.
+    /// One receives `all` records, and the other only a `few`: the last of each sample, with other words in it. A count, a total, or
+    /// anything else that is computed from the records, would differ between them. The second should last longer, so that it has each
+    /// checkpoint that a timer takes in the first.
+    pub fn of_positions(all: &Recording, few: &Recording) -> Self {
         // Nothing is shown about a topic of which no record was deleted.
         let has_skipped = |machine: &NodeName| {
             let [all, few] = [all, few].map(|run| run.received(machine));
@@ -123,7 +138,8 @@ impl Positions {
                 && all.iter().all(|(topic, count)| few.get(topic).is_some_and(|own| own < count))
         };
         let (mut equal, others) = (BTreeSet::new(), few.written_before(Duration::MAX));
-        let is_early = |at: &u64| Duration::from_nanos(*at) < few.time_of_input(0);
+        let input = few.time_of_input(0);
+        let is_early = |at: &u64| Duration::from_nanos(*at) < input;
         for (name, writes) in all.written_before(Duration::MAX) {
             let (Some(others), Some(&(_, last))) = (others.get(name), writes.last()) else {
                 continue;
@@ -143,12 +159,12 @@ impl Positions {
             );
             if all.has_written_since_input(last)
                 && has_skipped(&last.by)
-                && ends_like(&writes, others)
+                && ends_like(&writes, others, input)
             {
                 equal.insert(Arc::clone(name));
             }
         }
-        Positions(equal)
+        EqualOutputs(equal)
     }
 }
 
@@ -159,11 +175,20 @@ pub(super) fn entry_of(output: &Output) -> Vec<&Arc<str>> {
     output.change.key().map_or_else(|| names.map(|own| &own.value).collect(), |key| vec![key])
 }
 
-/// True if each entry, file or key that some writes leave behind has a content that one of the others has too.
-fn ends_like(writes: &[(u64, &Output)], others: &[(u64, &Output)]) -> bool {
-    let last = BTreeMap::from_iter(writes.iter().map(|(_, output)| (entry_of(output), output)));
-    let mut remaining = last.values().filter(|own| !matches!(own.change, Change::Delete(_)));
-    remaining.all(|own| others.iter().any(|(_, other)| is_alike(&other.content, &own.content)))
+/// True if each entry, file or key that some writes leave behind has a content that another run has had since its first `input`.
+fn ends_like(writes: &[(u64, &Output)], others: &[(u64, &Output)], input: Duration) -> bool {
+    let (before, since) =
+        others.split_at(others.partition_point(|(at, _)| Duration::from_nanos(*at) < input));
+    let mut kept = last_writes(before);
+    since.iter().for_each(|(_, output)| _ = kept.remove(&entry_of(output)));
+    let others = Vec::from_iter(kept.into_values().chain(since.iter().map(|(_, output)| *output)));
+    let mut remaining =
+        last_writes(writes).into_values().filter(|own| !matches!(own.change, Change::Delete(_)));
+    remaining.all(|own| others.iter().any(|other| is_alike(&other.content, &own.content)))
+}
+
+fn last_writes<'o>(writes: &[(u64, &'o Output)]) -> BTreeMap<Vec<&'o Arc<str>>, &'o Output> {
+    writes.iter().map(|(_, output)| (entry_of(output), *output)).collect()
 }
 
 /// True if two contents differ at most in times that are as close as those of two runs.
@@ -189,9 +214,6 @@ fn is_alike(one: &Content, other: &Content) -> bool {
 pub struct Rerun {
     /// The outputs from which a program has read after the restart.
     pub(super) read_back: BTreeSet<Arc<str>>,
-    /// The outputs that the numbers have not changed, although they were written between the first input and the restart.
-    #[serde(default)]
-    pub(super) equal_outputs: BTreeSet<Arc<str>>,
     /// By destination and field, the positions of the words that differ between writes at the same time. Lists have no indices.
     varied_words: BTreeMap<Arc<str>, BTreeMap<String, BTreeSet<usize>>>,
     /// By destination, the keys of the entries that got the same writes. Another entry may have varied in the same field.
@@ -203,14 +225,9 @@ impl Rerun {
     /// `restart` is the virtual time of the restart.
     pub fn of(original: &Recording, again: &Recording, restart: Duration) -> Self {
         let mut rerun = Rerun { read_back: again.read_back(restart), ..Rerun::default() };
-        let input = original.time_of_input(0);
         let again = again.written_before(restart);
         for (name, writes) in original.written_before(restart) {
             let others = again.get(name).map_or(&[][..], Vec::as_slice);
-            let follows_input = writes.iter().any(|(at, _)| Duration::from_nanos(*at) >= input);
-            if follows_input && ends_like(&writes, others) {
-                rerun.equal_outputs.insert(Arc::clone(name));
-            }
             let [mut equal, other_entries] = [&writes[..], others].map(by_entry);
             equal.retain(|key, own| other_entries.get(key) == Some(own));
             rerun.equal_entries.insert(Arc::clone(name), equal.into_keys().cloned().collect());

@@ -21,9 +21,7 @@ use super::{
     },
     rerun::{FurtherRuns, entry_of},
 };
-use crate::judge::{
-    ids::has_digit, items::payload, ledger::Write, serial::SerialRun, template::has_mask,
-};
+use crate::judge::{ids::has_digit, ledger::Write, serial::SerialRun, template::has_mask};
 
 const MAY_HOLD_WORK: &str = "this state cannot be compared, and seems to hold more than offsets: a total, a count, or merely a time. A wrong \
                              value in it shows only if it reaches another output. Write each result that matters to an output too";
@@ -110,8 +108,8 @@ impl<'r, 'f> State<'r, 'f> {
         let later = run.ledger.writes_to(name).filter(|write| write.during.is_some());
         let mut writers = BTreeSet::from_iter(later.map(|write| &*write.output.by)).into_iter();
         let has_only_position = |machine: &str| match self.plan.group_of(machine) {
-            _ if self.is_quiet(name) => (self.further.rerun)().equal_outputs.contains(name),
-            Some(_) => !copies_text(run, name) && (self.further.positions)().0.contains(name),
+            _ if self.is_quiet(name) => (self.further.metadata)().0.contains(name),
+            Some(_) => (self.further.positions)().0.contains(name),
             None => publishes_changes(run, name, machine),
         };
         // State with ids is a queue, which the records leave as they have found it.
@@ -167,49 +165,44 @@ impl<'r, 'f> State<'r, 'f> {
     }
 }
 
-/// True if a text of a record's value appears in some state. Further runs vary only numbers, so they would not show that.
-fn copies_text(run: &SerialRun, name: &str) -> bool {
-    let texts = run.ledger.inputs.iter().flat_map(|input| {
-        let texts = payload(&input.content).map(|field| &*field.value);
-        let is_topic = |text: &str| input.topic().is_some_and(|topic| topic.contains(text));
-        texts.filter(move |text| text.len() > 4 && !has_digit(text) && !is_topic(text))
-    });
-    let texts = BTreeSet::from_iter(texts);
-    let mut fields = run.ledger.writes_to(name).flat_map(|write| &write.output.content.fields);
-    fields.any(|field| !field.is_incidental && texts.iter().any(|text| field.value.contains(text)))
-}
-
-/// True if all that the later half of the input changes in a machine's state are words of the last record that it has sent. A source
-/// cannot be made to skip any input, but it publishes its position, as change data capture does with that in a database's log.
+/// True if all that each write in the later half of the input changes in a machine's state are words of one record that it has
+/// sent, and in the end of its last. A source cannot be made to skip any input, but it publishes its position, as change data capture
+/// does with that in a database's log.
 fn publishes_changes(run: &SerialRun, name: &str, machine: &str) -> bool {
-    let mut own = run.ledger.writes.iter().filter(|write| *write.output.by == *machine);
-    let is_state = |write: &&Write| *write.output.destination == *name;
+    let own = run.ledger.writes.iter().filter(|write| *write.output.by == *machine);
+    let (state, others): (Vec<_>, Vec<_>) =
+        own.partition(|write| *write.output.destination == *name);
     let mut entries = BTreeMap::<_, Vec<_>>::new();
-    for write in own.clone().filter(is_state) {
+    for write in state {
         entries.entry(entry_of(&write.output)).or_default().push(write);
     }
-    let record = own.rfind(|write| write.output.record.is_some() && !is_state(write));
-    let published = record.iter().flat_map(|record| &record.output.content.fields);
-    let published = BTreeSet::from_iter(published.flat_map(|field| parts(&field.value)));
+    let records = others.into_iter().filter(|write| write.output.record.is_some());
+    let records = Vec::from_iter(records.map(|record| BTreeSet::from_iter(parts(record))));
     entries.values().all(|writes| {
-        let early = writes.iter().rfind(|write| is_early(run, write));
-        early.zip(writes.last()).is_some_and(|(early, last)| {
-            let [early, last] = [early, last].map(|write| {
-                Vec::from_iter(
-                    write.output.content.fields.iter().flat_map(|field| parts(&field.value)),
-                )
-            });
-            let is_published = |part: &str| has_digit(part) && published.contains(part);
-            early.len() == last.len()
-                && early.into_iter().zip(last).all(|(old, new)| old == new || is_published(new))
+        let Some(early) = writes.iter().rposition(|write| is_early(run, write)) else {
+            return false;
+        };
+        let before = Vec::from_iter(parts(writes[early]));
+        (early + 1..writes.len()).all(|at| {
+            let after = Vec::from_iter(parts(writes[at]));
+            let changed = Vec::from_iter(before.iter().zip(&after).filter(|(old, new)| old != new));
+            let mut candidates =
+                records.iter().rev().take(if at + 1 == writes.len() { 1 } else { usize::MAX });
+            before.len() == after.len()
+                && candidates.any(|record| {
+                    changed.iter().all(|(_, new)| has_digit(new) && record.contains(*new))
+                })
         })
     })
 }
 
-/// Splits a text into its words and the characters between them.
-fn parts(text: &str) -> impl Iterator<Item = &str> {
+/// Splits the values of a write into their words and the characters between those.
+fn parts(write: &Write) -> impl Iterator<Item = &str> {
     let is_separator = |character: char| !character.is_alphanumeric();
-    text.split(is_separator).chain(text.matches(is_separator)).filter(|part| !part.is_empty())
+    let values = write.output.content.fields.iter().map(|field| &field.value);
+    let all =
+        values.flat_map(move |text| text.split(is_separator).chain(text.matches(is_separator)));
+    all.filter(|part| !part.is_empty())
 }
 
 /// True if each file of an output is like a queue: once the ids of records are gone from it, it is removed, or has the same content

@@ -8,7 +8,7 @@ use retrial_plan::Guarantee;
 use serde::Deserialize;
 
 use super::*;
-use crate::{Positions, Rerun, recording::Fact};
+use crate::{EqualOutputs, Rerun, recording::Fact};
 
 #[derive(Deserialize)]
 pub(super) struct Recorded {
@@ -23,7 +23,9 @@ pub(super) struct Recorded {
     #[serde(default)]
     rerun: Rerun,
     #[serde(default)]
-    positions: Positions,
+    metadata: EqualOutputs,
+    #[serde(default)]
+    positions: EqualOutputs,
     /// The last two of those runs are added to them.
     pub trials: Vec<Trial>,
     #[serde(skip)]
@@ -118,6 +120,7 @@ impl Recorded {
             let further = FurtherRuns {
                 backlog: &|| read(2),
                 rerun: &|| &self.rerun,
+                metadata: &|| &self.metadata,
                 positions: &|| &self.positions,
             };
             let proposal = propose(plan, name, planted, &mut runs, &further);

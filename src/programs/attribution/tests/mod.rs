@@ -197,8 +197,13 @@ fn propose_with(
     runs: &mut [SerialRun; 2],
     backlog: impl Fn() -> SerialRun,
 ) -> Proposal {
-    let (rerun, positions) = Default::default();
-    let further = FurtherRuns { backlog: &backlog, rerun: &|| &rerun, positions: &|| &positions };
+    let (rerun, equal) = Default::default();
+    let further = FurtherRuns {
+        backlog: &backlog,
+        rerun: &|| &rerun,
+        metadata: &|| &equal,
+        positions: &|| &equal,
+    };
     propose(plan, "billing", &planted(plan), runs, &further)
 }
 

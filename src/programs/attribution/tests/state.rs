@@ -1,7 +1,7 @@
 //! Programs with state. The records 0 and 2 have one key, and 1 and 3 another.
 
 use super::*;
-use crate::Positions;
+use crate::EqualOutputs;
 
 fn untested(program: Program) -> Vec<String> {
     let spec = spec(&proposal(&plan(""), program).contract, program);
@@ -161,7 +161,7 @@ fn a_checkpoint_is_a_position_only_if_other_records_lead_to_the_same() {
         ("1; state/a count=1", "1; state/a count=1", false),
         ("state/a count=0; 0; 1", "state/a count=0; 1", false),
     ] {
-        let positions = format!("{:?}", Positions::of(&record(all), &record(few)));
+        let positions = format!("{:?}", EqualOutputs::of_positions(&record(all), &record(few)));
         assert_eq!(positions.contains("state"), expected, "{all}");
     }
 }

@@ -5,7 +5,7 @@
 
 use std::{env, fs, path::Path};
 
-use retrial_attribution::{FinalLogs, Positions, Recording, Rerun};
+use retrial_attribution::{EqualOutputs, FinalLogs, Recording, Rerun};
 use retrial_history::History;
 use retrial_model::Model;
 use retrial_plan::{Expectation, Plan};
@@ -46,12 +46,12 @@ fn save(kind: &str, content: impl FnOnce() -> Value) -> Option<String> {
 pub(super) fn save_serial<'t>(
     plan: &Plan,
     names: &[String],
-    runs: impl FnOnce() -> ([&'t Trial; 3], &'t Rerun, &'t Positions),
+    runs: impl FnOnce() -> ([&'t Trial; 3], &'t Rerun, [&'t EqualOutputs; 2]),
 ) -> Option<String> {
     save("serial", || {
-        let (runs, rerun, positions) = runs();
+        let (runs, rerun, [metadata, positions]) = runs();
         let runs = runs.map(|run| recording(&run.history, &run.plan));
-        json!({ "plan": plan.with_references(), "names": names, "planted": planted_ids(plan), "runs": runs, "rerun": rerun, "positions": positions })
+        json!({ "plan": plan.with_references(), "names": names, "planted": planted_ids(plan), "runs": runs, "rerun": rerun, "metadata": metadata, "positions": positions })
     })
 }
 

@@ -8,6 +8,7 @@ mod planted;
 mod run;
 mod serial;
 mod snapshot;
+mod vary;
 mod waiting;
 mod watch;
 

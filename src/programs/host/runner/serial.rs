@@ -10,7 +10,7 @@ use std::{
 };
 
 use retrial_attribution::{
-    FurtherRuns, Inconclusive, Positions, Recording, Rerun, SerialRun, Spec, propose,
+    EqualOutputs, FurtherRuns, Inconclusive, Recording, Rerun, SerialRun, Spec, propose,
 };
 use retrial_env::WallTime;
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
@@ -18,7 +18,7 @@ use retrial_model::Model;
 use retrial_plan::payloads::Generator;
 use retrial_plan::{
     Action, ChaosFault, ConfigMap, ContractPlan, End, NodeRef, Plan, ProducerPlan, RunPlan, SeekTo,
-    ServicePlan, Span, SpanRange, Start, Step, TextTemplate, Trigger, Victim,
+    ServicePlan, Span, SpanRange, Start, Step, Trigger, Victim,
 };
 use retrial_processes::StartCaches;
 use retrial_schemas::Schemas;
@@ -29,6 +29,7 @@ use super::{
     corpus::{self, recording},
     memo::Memo,
     planted::planted_ids,
+    vary,
 };
 use retrial_trial::plugin::Schedule;
 
@@ -179,12 +180,12 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         };
         let second = LazyCell::new(|| trial(plan, true, (silence.mul_f64(1.3), tail), &caches));
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
-        let rerun = LazyCell::new(|| {
-            let pace = (silence.mul_f64(1.3), tail);
-            repeat(&second, |varied| {
-                run(&Arc::new(varied), 2, schedule(plan, true, pace), Some(LATER), caches.clone())
-            })
-        });
+        let again = |varied: Plan| {
+            let schedule = schedule(plan, true, (silence.mul_f64(1.3), tail));
+            run(&Arc::new(varied), 2, schedule, Some(LATER), caches.clone())
+        };
+        let rerun = LazyCell::new(|| repeat(&second, again));
+        let metadata = LazyCell::new(|| reword(&second, again));
         let positions = LazyCell::new(|| {
             skip_records(plan, &second, |plan, schedule| {
                 run(&Arc::new(plan), 2, schedule, Some(LATER), caches.clone())
@@ -204,6 +205,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                     let further = FurtherRuns {
                         backlog: &|| read(&backlog),
                         rerun: &|| &rerun,
+                        metadata: &|| &metadata,
                         positions: &|| &positions,
                     };
                     let mut proposal = propose(plan, name, &planted, &mut runs, &further);
@@ -215,8 +217,9 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             };
             all.insert(name.clone(), Arc::new(spec));
         }
-        let file =
-            corpus::save_serial(plan, names, || ([&first, &second, &backlog], &rerun, &positions));
+        let file = corpus::save_serial(plan, names, || {
+            ([&first, &second, &backlog], &rerun, [&metadata, &positions])
+        });
         Learnt { specs: all, caches: caches.clone(), irregular: inconclusive, file }
     };
     let usual = at_pace(is_slow);
@@ -281,15 +284,31 @@ fn observe(trial: &Trial) -> Recording {
     Recording::of(&trial.history, &trial.plan, |_| None)
 }
 
-/// Repeats a run with other numbers in its input, until each sample has been sent and all state has been written. The programs that
-/// write files are then restarted. It must not be a run that fills the start caches, since that has another timing.
+/// Returns the virtual time by which a run has sent each sample and written all state.
+fn all_written(run: &Recording, plan: &Plan) -> Span {
+    let values = plan.producers.values().map(|own| own.samples.len());
+    let samples = values.chain(plan.callers.values().map(|own| own.samples.len())).sum();
+    Span(run.time_of_state().max(run.time_of_input(samples)) + WRITES_WITHIN)
+}
+
+/// Repeats the beginning of a run with other words in its input.
+fn reword(trial: &Trial, run: impl FnOnce(Plan) -> Trial) -> EqualOutputs {
+    let (original, mut plan) = (observe(trial), Plan::clone(&trial.plan));
+    let end = all_written(&original, &plan);
+    (plan.run.end, plan.run.heal) = (End::At(end), false);
+    match vary::words(&mut plan) {
+        true => EqualOutputs::of_repetition(&original, &observe(&run(plan)), end.0),
+        false => EqualOutputs::default(),
+    }
+}
+
+/// Repeats the beginning of a run with other numbers in its input. The programs that write files are then restarted. It must not be
+/// a run that fills the start caches, since that has another timing.
 fn repeat(trial: &Trial, run: impl FnOnce(Plan) -> Trial) -> Rerun {
     /// The time for a program to start, to outlast its old session of 45 seconds, and to resume.
     const RESTORES_WITHIN: Duration = Duration::from_secs(75);
     let (original, mut plan) = (observe(trial), Plan::clone(&trial.plan));
-    let values = plan.producers.values().map(|own| own.samples.len());
-    let samples = values.chain(plan.callers.values().map(|own| own.samples.len())).sum();
-    let at = Span(original.time_of_state().max(original.time_of_input(samples)) + WRITES_WITHIN);
+    let at = all_written(&original, &plan);
     let machines = original.machines_with_files();
     let end = if machines.is_empty() { at } else { Span(at.0 + RESTORES_WITHIN) };
     (plan.run.end, plan.run.heal) = (End::At(end), false);
@@ -302,14 +321,19 @@ fn repeat(trial: &Trial, run: impl FnOnce(Plan) -> Trial) -> Rerun {
             Span::from_millis(1),
         ));
     }
-    vary_input(&mut plan);
+    vary::numbers(&mut plan);
     Rerun::of(&original, &observe(&run(plan)), at.0)
 }
 
-/// Makes the two runs of [`Positions`]. The members are paused while most records are sent, and the second run deletes
+/// Makes the two runs of [`EqualOutputs::of_positions`]. The members are paused while most records are sent, and the second run deletes
 /// those before they resume. Then each sample is sent once more, so that the positions agree under any `auto.offset.reset`. Until the
-/// pause both runs are the same to the nanosecond, so a program draws the same random ids. `serial` shows when the input begins.
-fn skip_records(plan: &Plan, serial: &Trial, run: impl Fn(Plan, Schedule) -> Trial) -> Positions {
+/// pause both runs are the same to the nanosecond, so a program draws the same random ids. Calls fail for a while after it,
+/// so that what a program keeps about its errors differs too. `serial` shows when the input begins.
+fn skip_records(
+    plan: &Plan,
+    serial: &Trial,
+    run: impl Fn(Plan, Schedule) -> Trial,
+) -> EqualOutputs {
     /// The time for a pending fetch to end, for the records to be sent, and for them to be processed.
     const MARGIN: Duration = Duration::from_millis(1_500);
     const SENT_WITHIN: Duration = Duration::from_secs(7);
@@ -338,6 +362,7 @@ fn skip_records(plan: &Plan, serial: &Trial, run: impl Fn(Plan, Schedule) -> Tri
             let pause = Span(MARGIN + SENT_WITHIN + MARGIN);
             plan.steps.extend(ChaosFault::Pause.steps(id, at, Victim::Node(victim), pause));
         }
+        plan.steps.extend(failing_calls(&plan, input + SENT_WITHIN + MARGIN));
         plan.steps.extend(partitions.iter().cloned().map(|partition| Step {
             id: None,
             trigger: Trigger::At(Span(input + SENT_WITHIN)),
@@ -346,35 +371,36 @@ fn skip_records(plan: &Plan, serial: &Trial, run: impl Fn(Plan, Schedule) -> Tri
         }));
         observe(&run(plan, schedule))
     };
+    let mut varied = plan.clone();
+    if !vary::words(&mut varied) {
+        return EqualOutputs::default();
+    }
     let all = run(&plan, SeekTo::Offset(0), TAIL);
-    vary_input(&mut plan);
-    Positions::of(&all, &run(&plan, SeekTo::End, TAIL + WRITES_WITHIN))
+    EqualOutputs::of_positions(&all, &run(&varied, SeekTo::End, TAIL + WRITES_WITHIN))
 }
 
-fn vary_input(plan: &mut Plan) {
-    let values =
-        plan.producers.values_mut().flat_map(|own| own.samples.iter_mut().chain([&mut own.value]));
-    let bodies =
-        plan.callers.values_mut().flat_map(|own| own.samples.iter_mut().chain(&mut own.body));
-    values.chain(bodies).for_each(vary_numbers);
-}
-
-/// Changes the last digit of each number that stands by itself, unlike one in a date, an id or a placeholder. The length stays the
-/// same, and so does the timing of a run.
-fn vary_numbers(TextTemplate(text): &mut TextTemplate) {
-    const SEPARATORS: [char; 12] = [' ', '\t', '"', ',', ';', '|', '=', '&', '[', ']', '{', '}'];
-    let pieces = text.split_inclusive(SEPARATORS).map(|piece| {
-        let word = piece.trim_end_matches(SEPARATORS);
-        let is_number = word.trim_start_matches(':').parse::<f64>().is_ok();
-        match word.chars().last().and_then(|last| last.to_digit(10)).filter(|_| is_number) {
-            Some(digit) => {
-                let other = if digit == 9 { 8 } else { digit + 1 };
-                format!("{}{other}{}", &word[..word.len() - 1], &piece[word.len()..])
-            }
-            None => piece.to_owned(),
+/// Returns steps by which each service and each database fails a few calls from this time on. A service then rejects one too.
+fn failing_calls(plan: &Plan, at: Duration) -> Vec<Step> {
+    const LASTS: Duration = Duration::from_secs(2);
+    let fail = |name: &String, after: Duration, status, calls| {
+        let (node, lasts) = (
+            NodeRef::Name(name.clone()),
+            Span(if status == Some(503) { LASTS } else { 5 * LASTS }),
+        );
+        let action =
+            Action::FailCalls { node, lasts, status, calls, to: None, repeats: false, once: false };
+        Step { id: None, trigger: Trigger::At(Span(at + after)), action, say: None }
+    };
+    let nodes =
+        plan.services.keys().chain(plan.servers.keys()).filter(|name| plan.can_fail_calls(name));
+    let steps = nodes.flat_map(|name| match plan.is_simulated_service(name) {
+        true => {
+            vec![fail(name, Duration::ZERO, Some(503), None), fail(name, LASTS, Some(422), Some(1))]
         }
+        // Some clients retry three times by themselves.
+        false => vec![fail(name, Duration::ZERO, None, Some(4))],
     });
-    *text = pieces.collect();
+    steps.collect()
 }
 
 /// Returns the records in the order of their planned times. With `is_shuffled`, those of each producer keep only the order
@@ -476,22 +502,4 @@ fn failure(trial: &Trial, group: &str) -> Option<Spec> {
             }
         })
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_numbers_that_stand_by_themselves_are_varied() {
-        let mut text = TextTemplate(
-            r#"{"id":"o-{pass+20}","n":25,"all": [-1.9,"7"],"at":"2026-01-01 23:59:59","v":"é2"}"#
-                .into(),
-        );
-        vary_numbers(&mut text);
-        assert_eq!(
-            text.0,
-            r#"{"id":"o-{pass+20}","n":26,"all": [-1.8,"8"],"at":"2026-01-01 23:59:59","v":"é2"}"#
-        );
-    }
 }
