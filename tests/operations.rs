@@ -136,6 +136,21 @@ fn work_among_state_does_not_pass() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_failed_request_has_its_share_of_a_total_only_together_with_its_other_outputs() {
+    let project = Project::new(&[("main.py", include_str!("fixtures/programs/revenue.py"))]);
+    let request = r#"--request=POST http://shop:8000/orders {"id": "ORD-10482", "amount": 25}"#;
+    for (bug, code, shown) in [
+        ("none", 0, "✓ shop loses nothing"),
+        ("only-revenue", 1, "further writes to POST books/revenue after an alternative"),
+        ("only-charge", 1, "✗ shop loses work"),
+    ] {
+        let bug = format!("--env=BUG={bug}");
+        assert_has(&project.check(code, &[request, "--pairs=0", "--only=error", &bug]), &[shown]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn the_checkpoint_of_a_source_may_hold_only_what_it_publishes() {
     let project = Project::new(&[("main.py", include_str!("fixtures/programs/source.py"))]);
     let request = r#"--request=POST http://shop:8000/orders {"id": "ORD-10482"}"#;

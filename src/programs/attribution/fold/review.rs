@@ -11,6 +11,7 @@ use crate::{
         declared::{Declared, is_removal},
         doubtful::{Doubt, doubtful},
         ledger::Origin,
+        shares::Withheld,
         spec::Destination,
         totals::{Excuse, Finding, Sent, Totals},
         unexpected::Remains,
@@ -50,6 +51,21 @@ impl Subject {
         all.collect()
     }
 
+    /// Applies a function to the shares that each required destination must lack.
+    pub(super) fn withheld<R>(
+        &self,
+        logs: &FinalLogs,
+        sent: &Sent,
+        map: impl Fn(&Withheld<'_>) -> Option<R>,
+    ) -> Vec<(&Destination, R)> {
+        let judge = &self.judge();
+        let all = self.spec.required().filter_map(|destination| {
+            let totals = Totals { judge, name: &self.name, destination, logs, sent };
+            Some((destination, map(&Withheld::of(&totals)?)?))
+        });
+        all.collect()
+    }
+
     /// Returns what is missing so far, although no checker waits for it.
     pub(super) fn awaited(&self, logs: &FinalLogs) -> Option<Awaited> {
         let mut left = self.ledger.writes.iter().filter(|write| write.next.is_none());
@@ -82,8 +98,15 @@ impl Subject {
         let mut questions = Questions::new(judge, &self.name, logs).all(&doubtful);
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
         let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
+        // Any wrong value would look like such a share.
+        let mut shares = self.withheld(logs, sent, |withheld| withheld.check());
+        shares.retain(|(destination, _)| {
+            let mut own = findings[0].iter().filter(|(own, _)| own.name == destination.name);
+            own.all(|(_, own)| own.unless.is_some() || own.deviation == Some(Deviation::Excess))
+        });
+        let of_words = variables::check(&remains);
         for (destination, Finding { deviation, mut what, write, unless }) in
-            findings.into_iter().flatten().chain(variables::check(&remains))
+            findings.into_iter().flatten().chain(shares).chain(of_words)
         {
             let output = destination.name.clone();
             tracing::debug!(
@@ -112,6 +135,7 @@ impl Subject {
                             propose::mask_line(&output, &destination.layout.mask, &fields)
                         }
                         Excuse::BadRecord => waiver_line(Doubt::OfBadRecord, &output),
+                        Excuse::AfterAlternative => waiver_line(Doubt::AfterAlternative, &output),
                         Excuse::Rejection(by) => {
                             what = format!("{by} rejected a record for good, and {what}");
                             rejection_line(&by)

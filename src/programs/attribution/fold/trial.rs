@@ -143,13 +143,19 @@ impl Attribution {
         self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }
 
-    /// Returns how the required numbers and final values differ from the serial runs so far.
+    /// Returns how the required numbers and final values differ from the serial runs so far. A share that must be missing is listed
+    /// as an excess, so that no further round follows: its duplicates would look like that share.
     pub fn deviations(&self, logs: &FinalLogs) -> Vec<Deviation> {
         let findings =
             self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
-        findings
-            .filter(|(_, finding)| finding.unless.is_none())
+        let certain = findings.filter(|(_, finding)| finding.unless.is_none());
+        let withholds = self
+            .subjects
+            .iter()
+            .any(|subject| !subject.withheld(logs, &self.topics, |_| Some(())).is_empty());
+        certain
             .filter_map(|(_, finding)| finding.deviation)
+            .chain(withholds.then_some(Deviation::Excess))
             .collect()
     }
 

@@ -29,6 +29,7 @@
 //! | `outcomes` | the sets of those, and of alternatives, that complete a record |
 //! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
+//! | `shares` | finds the work in a total that followed a record's alternative or rejection |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
 //! | `variations` | how an output may follow the fields of an unusual record |
 //! | `doubtful` | those of them that only their owner can decide |
@@ -46,6 +47,7 @@ mod outcomes;
 pub mod repeats;
 pub mod retries;
 pub mod serial;
+pub mod shares;
 pub mod spec;
 pub mod template;
 pub mod texts;

@@ -78,6 +78,8 @@ pub(crate) struct Destination {
     pub intermediate: IndexMap<String, Vec<String>>,
     /// Set if it is compared by its final state.
     pub entries: Option<Vec<Entry>>,
+    /// What each input has written to those entries, or without an id, each with its write.
+    pub shares: BTreeMap<Class, Vec<(Option<Fields>, EventId)>>,
     /// See [`ContractPlan::merged`].
     pub is_merged: bool,
     /// True if it gets writes that no input causes.
@@ -128,8 +130,11 @@ pub(crate) struct SerialOutput {
     pub fields: Fields,
 }
 
-/// The values of an entry that several inputs write, each with its input. `None` stands for a removal.
-pub(crate) type Entry = Vec<(Option<Class>, Option<Fields>)>;
+/// A value of an entry in the serial run, with its input. `None` stands for a removal.
+pub(crate) type Version = (Option<Class>, Option<Fields>);
+
+/// The values of an entry that several inputs write.
+pub(crate) type Entry = Vec<Version>;
 
 impl Spec {
     /// Returns the spec of a program that cannot be judged. `why` ends with the remedy.
@@ -800,6 +805,10 @@ impl Destination {
         } else if !output.is_named() {
             let class = cause.sample.as_ref().map(|_| class.clone());
             let fields = self.compared(&output.item.fields).unwrap_or(fields);
+            if let Some(class) = &class {
+                let own = (Some(fields.clone()), output.write.event);
+                self.shares.entry(class.clone()).or_default().push(own);
+            }
             return self.unnamed.entry(fields).or_default().push(class);
         }
         let general =
@@ -823,7 +832,11 @@ impl Destination {
                     template: 0,
                     fields: Some(fields.clone()),
                     is_named: false,
-                    position: EventId::default(),
+                    position: self.shares[class]
+                        .iter()
+                        .find(|(own, _)| own.as_ref() == Some(fields))
+                        .expect("it has caused that")
+                        .1,
                 };
                 self.owed.entry(class.clone()).or_default().push(owed);
             }
@@ -834,11 +847,16 @@ impl Destination {
         if self.entries.is_none() {
             return;
         }
+        let mut shares = BTreeMap::<_, Vec<_>>::new();
         let entries = ledger.entries(&self.name).into_iter().map(|writes| -> Entry {
             let versions = writes.into_iter().map(|write| {
                 let item = write.items(&ledger.ids, &self.layout).pop();
                 let fields = item.map(|item| self.compared(&item.fields).unwrap_or(item.fields));
-                (write.during.map(|work| run.classes[work].clone()), fields)
+                let by = write.during.map(|work| run.classes[work].clone());
+                by.iter().for_each(|by| {
+                    shares.entry(by.clone()).or_default().push((fields.clone(), write.event))
+                });
+                (by, fields)
             });
             let mut versions: Entry = versions.collect();
             // A trial may have flushed a value before the removal.
@@ -854,7 +872,7 @@ impl Destination {
             versions[0].0.is_none() && versions.iter().all(|(_, value)| *value == versions[0].1)
         });
         self.initial = initial.into_iter().filter_map(|mut versions| versions.pop()?.1).collect();
-        self.entries = Some(entries);
+        (self.entries, self.shares) = (Some(entries), shares);
     }
 
     /// Returns the fields of an output that belongs to no known input, as they are compared; `None` unless a template matches.
@@ -937,6 +955,11 @@ impl Destination {
     /// True if its totals are not known after each input, because they follow no single one.
     pub fn needs_whole_input(&self) -> bool {
         self.templates.iter().any(|cause| cause.sample.is_none())
+    }
+
+    /// True if the serial run does not show what each input adds to its totals.
+    pub fn hides_shares(&self) -> bool {
+        self.is_merged || self.needs_whole_input()
     }
 
     fn standing(&self) -> Standing {

@@ -22,7 +22,7 @@ use crate::{
         ledger::{DELETED, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
-        spec::{Destination, Entry},
+        spec::{Destination, Entry, Version},
         template::{
             Fields, Known, MASKED, contrast, differences, increment, number, quoted, read_value,
             words,
@@ -54,6 +54,8 @@ pub(crate) enum Excuse {
     BadRecord,
     /// A record has no share once this output is rejected for good.
     Rejection(Arc<str>),
+    /// A record has its share whatever becomes of its other work.
+    AfterAlternative,
 }
 
 impl Finding {
@@ -85,6 +87,9 @@ impl Finding {
 /// The values of one entry of a trial, each with its write.
 type Versions<'w> = Vec<(&'w Write, Option<&'w Fields>)>;
 
+/// The entries of the serial run, as far as their records were sent, each with that of a trial.
+type Pairs<'e, 'w> = Vec<(&'e [Version], Versions<'w>)>;
+
 /// The comparison of one destination.
 pub(crate) struct Totals<'t> {
     pub judge: &'t Judge<'t>,
@@ -94,7 +99,7 @@ pub(crate) struct Totals<'t> {
     pub sent: &'t Sent,
 }
 
-impl Totals<'_> {
+impl<'t> Totals<'t> {
     pub fn compare(&self) -> Vec<Finding> {
         let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
         let may_count =
@@ -148,19 +153,19 @@ impl Totals<'_> {
 
     /// True for an input of the serial run that no step has asked for yet. Paced producers send a prefix of their records, so
     /// the serial run has passed through the totals that the trial must have.
-    fn is_unsent(&self, class: &Class) -> bool {
+    pub(super) fn is_unsent(&self, class: &Class) -> bool {
         matches!(class, Class::Generated(producer, number) if self.judge.plan.run.paced
             && self.judge.work(class).is_none()
             && !self.sent.contains_key(&RecordId { producer: producer.clone(), number: *number, attempt: 1 }))
     }
 
-    fn remains(&self) -> Remains<'_> {
+    pub(super) fn remains(&self) -> Remains<'t> {
         Remains { judge: self.judge, of: self.name, logs: self.logs }
     }
 
     /// Returns the inputs whose share of a total may be missing: they were put aside, were never owed, or this destination has
     /// rejected them. Also returns those that another has rejected, each with that.
-    fn excused(&self) -> (BTreeSet<&Class>, BTreeMap<&Class, &Arc<str>>) {
+    pub(super) fn excused(&self) -> (BTreeSet<&Class>, BTreeMap<&Class, &Arc<str>>) {
         let (effects, judge @ Judge { spec, ledger, .. }) = (self.remains().effects(), self.judge);
         let (mut excused, mut rejected) = (BTreeSet::new(), BTreeMap::new());
         let generated = spec.reached.keys().filter(|class| matches!(class, Class::Generated(..)));
@@ -168,8 +173,8 @@ impl Totals<'_> {
             let work = judge.work(class);
             let by = work.and_then(|work| Some(&ledger.inputs[work].rejection.as_ref()?.by));
             // The final logs require no record that was rejected.
-            let is_owed =
-                self.remains().is_owed(class) || work.is_some_and(|work| ledger.is_waived(work));
+            let is_owed = self.remains().needs_all_outputs(class, &effects)
+                || work.is_some_and(|work| ledger.is_waived(work));
             if !is_owed
                 || by == Some(&self.destination.name)
                 || work.is_some_and(|work| {
@@ -316,14 +321,14 @@ impl Totals<'_> {
         findings
     }
 
-    fn compare_entries(&self, entries: &[Entry], excused: &BTreeSet<&Class>) -> Vec<Finding> {
+    /// Also returns the entries of the trial that stand for none of the serial run.
+    pub(super) fn pair<'e>(&self, entries: &'e [Entry]) -> (Pairs<'e, 't>, Vec<Versions<'t>>) {
         let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
         let actual = ledger.entries(&destination.name).into_iter().map(|writes| -> Versions<'_> {
             let counted = writes.into_iter().filter(|write| write.copies(self.logs) > 0);
             counted.map(|write| (write, write.unmatched.first().map(|item| &item.fields))).collect()
         });
         let mut actual: Vec<_> = actual.filter(|versions| !versions.is_empty()).collect();
-        let stores: BTreeSet<_> = actual.iter().map(|versions| &versions[0].0.store).collect();
         // The serial run has a merged value only after the whole story of its key, and a buffered one may never be written.
         let (pending, due): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| {
             let (by, _) = if goal(entry).is_some() { &entry[0] } else { &entry[entry.len() - 1] };
@@ -335,10 +340,11 @@ impl Totals<'_> {
             &entry[..unsent.unwrap_or(entry.len())]
         });
         let mut unmatched: Vec<_> = expected.filter(|entry| !entry.is_empty()).collect();
+        let mut pairs = Pairs::new();
         unmatched.retain(|entry| {
             let equal =
                 actual.iter().position(|found| goal(entry).is_some() && last(found) == goal(entry));
-            equal.map(|at| actual.remove(at)).is_none()
+            equal.map(|at| pairs.push((entry, actual.remove(at)))).is_none()
         });
         actual.retain(|found| {
             !last(found).is_some_and(|fields| {
@@ -357,8 +363,16 @@ impl Totals<'_> {
                     .is_none_or(|fields| key().any(|(name, own)| fields.get(name) != Some(own)))
             });
         }
+        pairs.extend(self.pair_by_identity(unmatched, &mut actual));
+        (pairs, actual)
+    }
+
+    fn compare_entries(&self, entries: &[Entry], excused: &BTreeSet<&Class>) -> Vec<Finding> {
+        let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
         let (unspecified, mut findings) = (self.unspecified(), Vec::new());
-        for (entry, found) in self.pair(unmatched, &mut actual) {
+        let (mut pairs, further) = self.pair(entries);
+        pairs.retain(|(entry, found)| last(found) != goal(entry));
+        for (entry, found) in pairs {
             // A repeated or an excused record shifts the elements of a list, so an explanation takes that as one value.
             let entry = &Vec::from_iter(
                 entry.iter().map(|(by, value)| (by.clone(), value.as_ref().map(joined))),
@@ -372,6 +386,12 @@ impl Totals<'_> {
             let (what, added) = match (last(&found), goal(entry)) {
                 (None, None) => continue,
                 (value, goal) if value != goal && self.is_explained(entry, value, excused, 0) => {
+                    continue;
+                }
+                (value, Some(goal))
+                    if destination.hides_shares()
+                        && self.lacks_single_shares(goal, value, excused) =>
+                {
                     continue;
                 }
                 (Some(value), Some(goal)) => {
@@ -409,7 +429,10 @@ impl Totals<'_> {
                 findings.push(finding(Deviation::Unexpected, beyond));
             }
         }
-        findings.extend(self.further_entries(entries, &actual));
+        findings.extend(self.further_entries(entries, &further));
+        let writes =
+            ledger.writes_to(&destination.name).filter(|write| write.copies(self.logs) > 0);
+        let stores = BTreeSet::from_iter(writes.map(|write| &write.store));
         if destination.is_local && stores.len() > 1 && !findings.is_empty() {
             let what = "each member has a part of it on its own disk, so it cannot be compared. Set `members = 1`";
             return vec![Finding::new(None, what, None)];
@@ -421,11 +444,11 @@ impl Totals<'_> {
     ///
     /// The key of a store may be generated, so an entry is identified by the fields that no write of the serial run changes. In a
     /// topic, those are its key and the fields of `merged`. Among several with one identity, a common value decides.
-    fn pair<'e, 'w>(
+    fn pair_by_identity<'e, 'w>(
         &self,
         expected: Vec<&'e [Version]>,
         actual: &mut [Versions<'w>],
-    ) -> Vec<(&'e [Version], Versions<'w>)> {
+    ) -> Pairs<'e, 'w> {
         let Destination { name, entries, is_topic, .. } = self.destination;
         let merged = self.judge.spec.setup.contract.merged.get(&**name);
         let changes = entries.iter().flatten().flat_map(|entry| entry.windows(2));
@@ -555,7 +578,7 @@ impl Totals<'_> {
     }
 
     /// True if a field of an entry always has a value of the record that wrote it, so that it is no aggregate.
-    fn is_copied(&self, entry: &[Version], name: &str) -> bool {
+    pub(super) fn is_copied(&self, entry: &[Version], name: &str) -> bool {
         let mut versions = entry.iter().filter_map(|(by, value)| {
             Some((self.judge.work(by.as_ref()?)?, number(value.as_ref()?, name)?))
         });
@@ -632,7 +655,7 @@ impl Totals<'_> {
         let works =
             BTreeSet::from_iter(entry.iter().filter_map(|(by, _)| judge.work(by.as_ref()?)));
         // A merged update does not show its records.
-        let is_of_any = destination.is_merged || destination.needs_whole_input();
+        let is_of_any = destination.hides_shares();
         let own = (0..ledger.inputs.len()).filter(|work| is_of_any || works.contains(work));
         let redeliveries = own.map(|work| ledger.inputs[work].receipts.len().saturating_sub(1));
         let (redeliveries, excess) = (redeliveries.sum::<usize>(), increment(goal, value));
@@ -670,34 +693,74 @@ impl Totals<'_> {
             || sums(again.into_iter()).contains(&excess)
             || [shares]
                 .into_iter()
-                .chain(self.single_shares(name))
+                .chain(self.single_shares(name).into_iter().map(|mut column| {
+                    column.retain(|work, _| ledger.inputs[*work].receipts.len() > 1);
+                    column.into_values().collect()
+                }))
                 .any(|shares| is_reachable(starts.clone(), &shares, times, excess));
         Some(if is_repeated { Growth::Repeated } else { Growth::Unexplained })
     }
 
-    /// An update for several records does not show the share of each. Returns what those of the redelivered ones may be: 1, as
-    /// in a count, or the numbers in one of their fields. All records together must be able to reach the totals that way.
-    fn single_shares(&self, name: &str) -> Vec<BTreeSet<i64>> {
+    /// An update for several records does not show the share of each. Returns what those may be: 1, as in a count, or the numbers
+    /// in one of their fields. All records together must be able to reach the totals that way.
+    pub(super) fn single_shares(&self, name: &str) -> Vec<BTreeMap<InputIndex, i64>> {
         let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
-        if !destination.is_merged && !destination.needs_whole_input() {
+        if !destination.hides_shares() {
             return Vec::new();
         }
         let entries = destination.entries.iter().flatten();
         let total: f64 = entries.filter_map(|entry| number(goal(entry)?, name)).sum();
-        let is_enough = |value: f64| value.abs() * spec.setup.owed.len() as f64 >= total.abs();
-        let mut columns = BTreeMap::from([("", vec![(1.0, true)])]);
-        for input in &ledger.inputs {
-            for field in payload(&input.content) {
-                let value = field.value.parse().ok().map(|value| (value, input.receipts.len() > 1));
-                columns.entry(&field.name).or_default().extend(value);
-            }
+        let mut columns = BTreeMap::<&str, BTreeMap<_, f64>>::new();
+        for (work, input) in ledger.inputs.iter().enumerate() {
+            let numbers = payload(&input.content)
+                .filter_map(|field| Some((&*field.name, field.value.parse().ok()?)));
+            numbers
+                .chain([("", 1.0)])
+                .for_each(|(name, value)| _ = columns.entry(name).or_default().insert(work, value));
         }
-        columns.retain(|_, column| column.iter().any(|(value, _)| is_enough(*value)));
-        let shares = columns.into_values().map(|column| {
-            let redelivered = column.into_iter().filter(|(_, is_redelivered)| *is_redelivered);
-            redelivered.map(|(value, _)| increment(0.0, value)).collect()
-        });
-        shares.collect()
+        let is_enough = |value: &f64| value.abs() * spec.setup.owed.len() as f64 >= total.abs();
+        let columns = columns.into_values().filter(|column| column.values().any(is_enough));
+        columns
+            .map(|column| {
+                column.into_iter().map(|(work, value)| (work, increment(0.0, value))).collect()
+            })
+            .collect()
+    }
+
+    /// Returns the records that may have a share in such an entry: those that have the most of its names, such as its account.
+    fn sharers(&self, entry: &Fields) -> Vec<InputIndex> {
+        let mut by_names = BTreeMap::<_, Vec<_>>::new();
+        for (work, input) in self.judge.ledger.inputs.iter().enumerate() {
+            let names =
+                input.content.fields.iter().filter(|field| field.value.parse::<f64>().is_err());
+            let names =
+                names.filter(|field| entry.values().any(|value| value.contains(&*field.value)));
+            by_names.entry(names.count()).or_default().push(work);
+        }
+        by_names.into_values().next_back().unwrap_or_default()
+    }
+
+    /// True if such an entry lacks exactly the shares of some excused records.
+    fn lacks_single_shares(
+        &self,
+        expected: &Fields,
+        actual: Option<&Fields>,
+        excused: &BTreeSet<&Class>,
+    ) -> bool {
+        let (lacking, others): (Vec<_>, Vec<_>) = self
+            .sharers(expected)
+            .into_iter()
+            .partition(|work| excused.contains(&self.judge.class(*work)));
+        let Some(actual) = actual else { return others.is_empty() };
+        differences(actual, expected).into_iter().all(|name| {
+            let difference = number(actual, name)
+                .zip(number(expected, name))
+                .map(|(own, goal)| increment(own, goal));
+            self.single_shares(name).iter().any(|column| {
+                let all = sums(lacking.iter().filter_map(|work| column.get(work).copied()));
+                difference.is_some_and(|difference| all.contains(&difference))
+            })
+        })
     }
 
     /// Says how any other final value of an entry is wrong.
@@ -735,11 +798,8 @@ impl Totals<'_> {
     }
 }
 
-/// A value of an entry in the serial run, with its input.
-type Version = (Option<Class>, Option<Fields>);
-
 /// Returns the fields with each list as one value: `[a, b]`.
-fn joined(fields: &Fields) -> Fields {
+pub(super) fn joined(fields: &Fields) -> Fields {
     let leaves = columns(fields).into_iter().map(|(path, values)| match fields.get(&path) {
         Some(value) => (path, value.clone()),
         None => (path, format!("[{}]", values.join(", "))),
@@ -748,7 +808,7 @@ fn joined(fields: &Fields) -> Fields {
 }
 
 /// Returns the elements of a list, or else the words of a text to which a program appends.
-fn elements<'f>(fields: Option<&'f Fields>, name: &str) -> Vec<&'f str> {
+pub(super) fn elements<'f>(fields: Option<&'f Fields>, name: &str) -> Vec<&'f str> {
     let Some(value) = fields.and_then(|fields| fields.get(name)) else { return Vec::new() };
     match value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         Some(list) => list.split_terminator(',').map(str::trim).collect(),
@@ -766,16 +826,16 @@ fn remainder<'e>(longer: &[&'e str], shorter: &[&str]) -> Option<Vec<&'e str>> {
 }
 
 /// Returns the final value of an entry in the serial run; `None` if it was removed.
-fn goal(entry: &[Version]) -> Option<&Fields> {
+pub(super) fn goal(entry: &[Version]) -> Option<&Fields> {
     entry.last()?.1.as_ref()
 }
 
 /// Returns what one write of the serial run has added to a number.
-fn share(entry: &[Version], at: usize, name: &str) -> i64 {
+pub(super) fn share(entry: &[Version], at: usize, name: &str) -> i64 {
     let value = |at: usize| number(entry[at].1.as_ref()?, name);
     increment(at.checked_sub(1).and_then(value).unwrap_or(0.0), value(at).unwrap_or(0.0))
 }
 
-fn last<'v>(versions: &Versions<'v>) -> Option<&'v Fields> {
+pub(super) fn last<'v>(versions: &Versions<'v>) -> Option<&'v Fields> {
     versions.last()?.1
 }

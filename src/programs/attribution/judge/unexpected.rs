@@ -73,6 +73,22 @@ impl<'r> Remains<'r> {
         }
     }
 
+    /// True if an input is owed, or is a failed request that has one of these effects.
+    pub fn needs_all_outputs(
+        &self,
+        class: &Class,
+        effects: &BTreeSet<(InputIndex, usize)>,
+    ) -> bool {
+        let request = self
+            .judge
+            .work(class)
+            .filter(|work| self.judge.ledger.inputs[*work].receipts.is_empty());
+        let has_effect = |work| {
+            self.judge.spec.owed(class).into_iter().any(|effect| effects.contains(&(work, effect)))
+        };
+        self.is_owed(class) || request.is_some_and(has_effect)
+    }
+
     /// Classifies the items with an id at a destination that is compared for each record.
     pub fn leftovers(&self, destination: &Destination) -> Vec<(&'r Write, Leftover)> {
         let (judge @ Judge { spec, ledger, .. }, mut all) = (self.judge, Vec::new());

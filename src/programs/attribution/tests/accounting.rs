@@ -414,6 +414,53 @@ fn a_rejection_permits_only_the_outputs_before_it() {
     }
 }
 
+/// Returns the write of a record to a total of its key, which has had these records including it.
+fn total(kind: &str, records: &[u64]) -> String {
+    let (last, key) = (records[records.len() - 1], records[0] % 2);
+    let value = match kind {
+        "count" => return "tally event=sale;".into(),
+        "sum" => format!("sum={}", 25 * records.len()),
+        "list" => format!("all={}", vec!["lamp"; records.len()].join("~")),
+        _ => format!("state={}", ["open", "paid"][last as usize / 2]),
+    };
+    format!("totals/{key} account=key-{key} {value};")
+}
+
+#[test]
+fn no_total_may_have_a_share_that_follows_a_rejection_or_a_dead_letter() {
+    let ends = [("POST/rejects", RIGHT), ("dlq", "id=order-# n=# sku=lamp")];
+    let lines = format!("{PERMITS_REJECTION}\n{PERMITS_DLQ}\n{REJECTS}");
+    // The first state of a key is overwritten, and so does not show.
+    for (kind, failing) in [("count", 0..4), ("sum", 0..4), ("list", 0..4), ("state", 2..4)] {
+        let share = |record: u64, without: Option<u64>| {
+            let own = (record % 2..=record).step_by(2).filter(|own| Some(*own) != without);
+            total(kind, &Vec::from_iter(own))
+        };
+        let program = |record, _| write("POST", RIGHT, record) + &share(record, None);
+        let cases =
+            failing.flat_map(|failed| ends.map(|end| [(failed, end, true), (failed, end, false)]));
+        for (failed, (sink, fields), goes_on) in cases.flatten() {
+            let without = (!goes_on).then_some(failed);
+            let steps = ALL.iter().map(|&record| {
+                let call = match record == failed {
+                    true => format!("fault; {}", write(sink, fields, record)),
+                    false => write("POST", RIGHT, record),
+                };
+                let share = (without != Some(record)).then(|| share(record, without));
+                format!("{record}; {call} {}", share.unwrap_or_default())
+            });
+            let verdict = judge_with(&lines, program, &[], &String::from_iter(steps));
+            let verdict = verdict.replace(&format!("lost {failed}"), "");
+            assert_eq!(
+                verdict.contains("after an alternative"),
+                goes_on,
+                "{kind}, {failed}, {sink}: {verdict}"
+            );
+            assert!(goes_on || verdict.is_empty(), "{kind}, {failed}, {sink}: {verdict}");
+        }
+    }
+}
+
 /// Returns the contract of a program that writes this at its start, and whether a later write is a question.
 fn with_start(start: &str, later: &str) -> (String, bool) {
     let plan = plan("");
