@@ -101,7 +101,8 @@ fn remove_secrets(contract: &mut ContractPlan) {
         .for_each(|cause| cause.first.retain(|_, value| secrets::mask(value) == *value));
     for value in contract.causes.iter_mut().flat_map(|cause| cause.content.values_mut()) {
         if secrets::mask(value) != *value {
-            *value = if value.contains("{*}") { "{*}" } else { "{serial}" }.to_owned();
+            let varies = ["{*}", "{$", "{now", "{kept:"].iter().any(|mark| value.contains(mark));
+            *value = if varies { "{*}" } else { "{serial}" }.to_owned();
         }
     }
     let uncaused = contract.background.values_mut().chain(contract.at_start.values_mut()).flatten();

@@ -6,7 +6,7 @@ use indexmap::IndexMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{EventName, Expectation, Plan, ProducerPlan, Reference, Span, Trigger, named};
+use crate::{Action, EventName, Expectation, Plan, ProducerPlan, Reference, Span, Trigger, named};
 
 /// What the records of a group, or the requests of a caller, must cause. `retrial check --write` proposes it from serial runs
 /// without faults, and updates it later. As long as it has no `causes`, each command proposes the rest anew.
@@ -121,8 +121,10 @@ pub struct CausedOutput {
     /// serial run shows which.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
-    /// All of its fields. {value.id} is that field of the record. {*} is a masked value or word, such as a time: anything
-    /// but null. {$payment} is a generated id or a sequence number: the same in all outputs of one record, and in no other's.
+    /// All of its fields. {value.id} is that field of the record. {*} is a masked value or word, such as a duration:
+    /// anything but null. {now+30m} is a time that far ahead of the clock, {now~1h} is rounded down to the hour, and
+    /// {kept:now} may be from an earlier record.
+    /// {$payment} is a generated id or a sequence number: the same in all outputs of one record, and in no other's.
     /// {any:paid:free} is one of those words. {serial} depends on the record, and must be as in the serial run. So must
     /// {+25}, a number that each record increases by 25, and any header of a request that is not listed. In a name, *
     /// stands for any text. A list whose elements are named without their indices is a batch: each is an output of its own.
@@ -422,6 +424,19 @@ impl Plan {
     /// Returns the longest `within` of its contracts, or zero.
     pub fn output_delay(&self) -> Duration {
         self.contract.values().filter_map(|contract| contract.within).max().unwrap_or_default().0
+    }
+
+    /// Returns the most by which its steps, in their order, set a clock wrong.
+    pub fn clock_skew(&self) -> Duration {
+        let (mut skews, mut most) = (IndexMap::<String, i64>::new(), 0);
+        for step in &self.steps {
+            if let Action::Skew { node, by_ms } = &step.action {
+                let skew = skews.entry(node.to_string()).or_default();
+                *skew = skew.saturating_add(*by_ms);
+                most = skew.unsigned_abs().max(most);
+            }
+        }
+        Duration::from_millis(most)
     }
 
     /// True if the timestamps of some records follow their numbers, so that sending them in another order makes some late.

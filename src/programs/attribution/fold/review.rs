@@ -13,6 +13,7 @@ use crate::{
         ledger::Origin,
         shares::Withheld,
         spec::Destination,
+        times,
         totals::{Excuse, Finding, Sent, Totals},
         unexpected::Remains,
         variables,
@@ -104,7 +105,7 @@ impl Subject {
             let mut own = findings[0].iter().filter(|(own, _)| own.name == destination.name);
             own.all(|(_, own)| own.unless.is_some() || own.deviation == Some(Deviation::Excess))
         });
-        let of_words = variables::check(&remains);
+        let of_words = variables::check(&remains).into_iter().chain(times::check(&remains));
         for (destination, Finding { deviation, mut what, write, unless }) in
             findings.into_iter().flatten().chain(shares).chain(of_words)
         {

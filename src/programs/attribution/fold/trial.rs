@@ -72,6 +72,7 @@ impl Attribution {
 
     /// Folds the next event of the history.
     pub fn apply(&mut self, event: &Observation) -> Vec<Derived> {
+        self.subjects.iter_mut().for_each(|subject| subject.ledger.beginnings.observe(event));
         match &event.fact {
             Fact::Input(input) => {
                 let provenance = match &input.source {
@@ -103,10 +104,7 @@ impl Attribution {
             }
             Fact::Irregular(record, with) => {
                 for subject in &mut self.subjects {
-                    subject.ledger.waived.insert(
-                        Origin::Numbered(record.producer.clone(), record.number),
-                        Some(*with),
-                    );
+                    subject.ledger.waived.insert(Origin::of_record(record), Some(*with));
                 }
             }
             Fact::Output(output) => {

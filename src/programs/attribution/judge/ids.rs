@@ -158,8 +158,8 @@ fn is_number(text: &str) -> bool {
 /// Returns the seconds since 1970 of a word that is a Unix time from 2023 to 2033 in any unit, or a date of ISO 8601. Colons end a
 /// word, so the extended format has at most the hour.
 pub(crate) fn time(word: &str) -> Option<f64> {
-    if is_number(word) && [10, 13, 16, 19].contains(&word.len()) && ("17".."20").contains(&word) {
-        return word[..10].parse().ok();
+    if let Some(time) = unix_time(word).filter(|_| ("17".."20").contains(&word)) {
+        return Some(time);
     }
     let is_extended = matches!(word.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..])
         && word.split(['-', 'T']).all(is_number);
@@ -174,19 +174,104 @@ pub(crate) fn time(word: &str) -> Option<f64> {
     Some(date.duration_since(Date::constant(1970, 1, 1)).as_secs_f64() + clock)
 }
 
-/// Returns the seconds of the time in a word: since 1970 or, for a time of day without its date, since midnight.
-pub(crate) fn seconds(word: &str) -> Option<f64> {
-    let parts = Vec::from_iter(word.split(':'));
-    let two = |digits: Option<&str>| digits.filter(|own| has_digit(own))?.parse::<f64>().ok();
-    let clock = (1..parts.len()).find_map(|at| {
-        let hour = two(parts[at - 1].get(parts[at - 1].len().checked_sub(2)?..))?;
-        let second = two(parts.get(at + 1).and_then(|own| own.get(..2))).unwrap_or(0.0);
-        Some((hour, 60.0 * two(parts[at].get(..2))? + second))
-    });
-    match (words(word).find_map(time), clock) {
-        // The word of the date has the hour.
-        (Some(date), clock) => Some(date + clock.map_or(0.0, |(_, rest)| rest)),
-        (None, clock) => clock.map(|(hour, rest)| 3600.0 * hour + rest),
+/// Returns the seconds of a number that has as many digits as a Unix time in any unit.
+fn unix_time(word: &str) -> Option<f64> {
+    let digits = word.split('.').next().filter(|digits| is_number(digits))?;
+    [10, 13, 16, 19].contains(&digits.len()).then(|| digits[..10].parse().ok())?
+}
+
+/// In seconds.
+pub(crate) const DAY: i64 = 86_400;
+
+/// A date, a time of day, or both.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Time {
+    /// The whole seconds in its own time zone: since 1970 or, without a date, since midnight.
+    pub local: f64,
+    /// The seconds by which that zone is ahead of UTC.
+    zone: f64,
+    pub format: TimeFormat,
+}
+
+/// What tells a time from the same one in another unit, or without one of its parts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct TimeFormat {
+    /// The length of its date or its Unix time; 0 if it has neither.
+    date: usize,
+    has_time_of_day: bool,
+    has_zone: bool,
+}
+
+impl Time {
+    /// Reads the time in a word.
+    pub fn of(word: &str) -> Option<Self> {
+        let parts = Vec::from_iter(word.split(':'));
+        let two = |digits: Option<&str>| digits.filter(|own| has_digit(own))?.parse::<f64>().ok();
+        let clock = (1..parts.len()).find_map(|at| {
+            let hour = two(parts[at - 1].get(parts[at - 1].len().checked_sub(2)?..))?;
+            let second = two(parts
+                .get(at + 1)
+                .filter(|_| parts[at].len() == 2)
+                .and_then(|own| own.get(..2)));
+            Some((
+                hour,
+                60.0 * two(parts[at].get(..2))? + second.unwrap_or(0.0),
+                parts[at..].concat(),
+            ))
+        });
+        let date = words(word).find_map(|own| Some((time(own)?, own.len())));
+        let local = match (date, &clock) {
+            // The word of the date has the hour.
+            (Some((date, _)), clock) => date + clock.as_ref().map_or(0.0, |(_, rest, _)| *rest),
+            (None, clock) => clock.as_ref().map(|(hour, rest, _)| 3600.0 * hour + rest)?,
+        };
+        let rest = clock.as_ref().map_or("", |(.., rest)| rest);
+        let zone = rest.find(['+', '-']).and_then(|at| {
+            let seconds = 3600.0 * two(rest.get(at + 1..at + 3))?
+                + 60.0 * two(rest.get(at + 3..at + 5)).unwrap_or(0.0);
+            Some(if rest[at..].starts_with('-') { -seconds } else { seconds })
+        });
+        let (date, has_zone) =
+            (date.map_or(0, |(_, length)| length), zone.is_some() || rest.contains('Z'));
+        let format = TimeFormat { date, has_time_of_day: clock.is_some(), has_zone };
+        Some(Time { local, zone: zone.unwrap_or(0.0), format })
+    }
+
+    /// Reads the time at a position among some words. A date and the time of day after it are one time. A Unix time may be of any year.
+    pub fn among(words: &[&str], position: usize) -> Option<Self> {
+        let at = |position: usize| Time::of(words.get(position)?);
+        let joined = |first: usize| {
+            let (date, clock) = at(first).zip(at(first + 1)).filter(|(date, clock)| {
+                date.local % DAY as f64 == 0.0 && date.has_date() && !clock.has_date()
+            })?;
+            Some(Time {
+                local: date.local + clock.local,
+                format: TimeFormat { date: date.format.date, ..clock.format },
+                ..clock
+            })
+        };
+        let unix = || {
+            let format = TimeFormat {
+                date: words[position].split('.').next()?.len(),
+                has_time_of_day: false,
+                has_zone: false,
+            };
+            Some(Time { local: unix_time(words[position])?, zone: 0.0, format })
+        };
+        position
+            .checked_sub(1)
+            .and_then(joined)
+            .or_else(|| joined(position))
+            .or_else(|| at(position))
+            .or_else(unix)
+    }
+
+    pub fn has_date(self) -> bool {
+        self.format.date > 0
+    }
+
+    pub fn utc(self) -> f64 {
+        self.local - self.zone
     }
 }
 

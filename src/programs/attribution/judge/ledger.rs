@@ -9,7 +9,7 @@ use std::{
 
 use indexmap::IndexMap;
 use retrial_history::{
-    Change, Content, Delivery, EventId, Field, Medium, NodeName, Output, RecordId,
+    Change, Content, Delivery, EventId, Field, Medium, NodeName, Output, RecordId, Source,
 };
 use retrial_plan::{Alternative, ContractPlan, Irregularity, Occasion};
 use retrial_types::{Offset, TopicPartition};
@@ -20,7 +20,7 @@ use crate::{
         ids::{Ids, InputIndex, Slots, slots},
         items::{Item, Layout, is_masked, payload, without_indices},
     },
-    recording::{FinalLogs, Observation},
+    recording::{Fact, FinalLogs, Observation},
 };
 
 /// The field that marks the removal of an entry which is older than the trial.
@@ -40,9 +40,13 @@ pub(crate) enum Origin {
 impl Origin {
     pub fn of(delivery: &Delivery) -> Self {
         match &delivery.record {
-            Some(record) => Origin::Numbered(record.producer.clone(), record.number),
+            Some(record) => Origin::of_record(record),
             None => Origin::Placed(delivery.partition.clone(), delivery.offset),
         }
+    }
+
+    pub fn of_record(record: &RecordId) -> Self {
+        Origin::Numbered(record.producer.clone(), record.number)
     }
 }
 
@@ -178,6 +182,8 @@ pub(crate) struct Assumption {
 pub(crate) struct Write {
     pub event: EventId,
     pub at: u64,
+    /// See [`Beginnings::of_next_write`].
+    pub since: u64,
     /// The machine that holds the data.
     pub store: NodeName,
     pub output: Arc<Output>,
@@ -249,6 +255,50 @@ pub(crate) fn unmirrored(output: &Arc<Output>, contract: &ContractPlan) -> Arc<O
     }
 }
 
+/// The earliest virtual times, in nanoseconds, at which a clock can have been read for the inputs of a run.
+#[derive(Default)]
+pub(crate) struct Beginnings {
+    pub of_inputs: HashMap<Origin, u64>,
+    /// When the current round began.
+    round: u64,
+    /// The earliest among the inputs of the last round that had any, and when that round began.
+    oldest: Option<(u64, u64)>,
+}
+
+impl Beginnings {
+    pub fn observe(&mut self, event: &Observation) {
+        let mut begin = |origin: Origin, at: u64| {
+            let known = self.of_inputs.entry(origin).or_insert(at);
+            *known = at.min(*known);
+            *known
+        };
+        match &event.fact {
+            Fact::Sent(record, _) => _ = begin(Origin::of_record(record), event.at),
+            // A real program may have made its record at any time before it could send that.
+            Fact::Output(output) => {
+                output.record.iter().for_each(|own| _ = begin(Origin::of_record(own), self.round));
+            }
+            Fact::Input(input) => {
+                let own = match &input.source {
+                    Source::Record(delivery) => begin(Origin::of(delivery), event.at),
+                    Source::Request(number) | Source::Response(number) => {
+                        begin(Origin::Numbered(event.node.clone(), *number), event.at)
+                    }
+                };
+                let others = self.oldest.filter(|(_, round)| *round == self.round);
+                self.oldest = Some((others.map_or(own, |(at, _)| own.min(at)), self.round));
+            }
+            Fact::RoundEnded => self.round = event.at,
+            _ => {}
+        }
+    }
+
+    /// Returns that of any input for which a write may be made now.
+    pub fn of_next_write(&self) -> u64 {
+        self.oldest.map_or(0, |(at, _)| at)
+    }
+}
+
 /// The machine, the destination and the key of an entry. A topic is on no machine.
 type EntryKey = (Option<NodeName>, Arc<str>, Arc<str>);
 
@@ -266,6 +316,7 @@ pub(crate) struct Ledger {
     pub waived: HashMap<Origin, Option<Irregularity>>,
     /// See [`Write::follows_bad_record`].
     pub has_bad_record: bool,
+    pub beginnings: Beginnings,
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
     /// See [`ContractPlan::merged`].
@@ -392,6 +443,7 @@ impl Ledger {
         self.writes.push(Write {
             event: event.id,
             at: event.at,
+            since: self.beginnings.of_next_write(),
             store: event.node.clone(),
             output: Arc::clone(output),
             during: self.inputs.len().checked_sub(1),

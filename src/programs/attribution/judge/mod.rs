@@ -28,6 +28,7 @@
 //! | `spec` | the expected outputs of each record under a contract |
 //! | `outcomes` | the sets of those, and of alternatives, that complete a record |
 //! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
+//! | `times` | checks that a time has its distance from the clock |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
 //! | `shares` | finds the work in a total that followed a record's alternative or rejection |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
@@ -51,6 +52,7 @@ pub mod shares;
 pub mod spec;
 pub mod template;
 pub mod texts;
+pub mod times;
 pub mod totals;
 pub mod unexpected;
 pub mod variables;

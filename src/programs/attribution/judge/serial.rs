@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use retrial_env::WallTime;
 use retrial_history::{Change, EventId, Field, Medium, Output, RecordId, Source};
 use retrial_plan::{ContractPlan, Plan};
 
@@ -169,6 +170,10 @@ impl Observed<'_> {
 }
 
 impl SerialRun {
+    /// The second run begins at 01:07:13.250 instead of midnight, so that all times differ but not the date, for which a
+    /// database may have a partition.
+    pub const SECOND_START: WallTime = WallTime(1_767_229_633_250);
+
     /// Reads the run of a group or a caller. It knows no classes and no ids yet.
     pub fn of(recording: &Recording, plan: &Plan, name: &str) -> Self {
         let whole = SerialRun::without(recording, plan, name, &BTreeSet::new());
@@ -199,6 +204,7 @@ impl SerialRun {
         let (mut foreign, mut overwriting) = (BTreeSet::new(), Vec::new());
         let (mut received, mut read_back) = (Vec::new(), BTreeSet::new());
         for event in recording.observations.iter().filter(|event| !skipped.contains(&event.id)) {
+            ledger.beginnings.observe(event);
             match &event.fact {
                 Fact::Input(input) if is_own(&event.node) => {
                     match (&input.source, group) {

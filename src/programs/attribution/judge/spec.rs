@@ -20,7 +20,7 @@ use retrial_plan::{
 
 use crate::judge::{
     declared::Declared,
-    ids::{Ids, InputIndex, is_time},
+    ids::{Ids, InputIndex, Time, TimeFormat, is_time},
     items::{Item, Layout, is_masked},
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
@@ -80,6 +80,8 @@ pub(crate) struct Destination {
     pub entries: Option<Vec<Entry>>,
     /// What each input has written to those entries, or without an id, each with its write.
     pub shares: BTreeMap<Class, Vec<(Option<Fields>, EventId)>>,
+    /// The formats of the times in each field.
+    pub time_formats: BTreeSet<(String, TimeFormat)>,
     /// See [`ContractPlan::merged`].
     pub is_merged: bool,
     /// True if it gets writes that no input causes.
@@ -800,6 +802,16 @@ impl Destination {
         fields: Fields,
     ) {
         let (cause, class) = (&self.templates[template], &run.classes[output.work]);
+        for (name, pattern) in cause.content.iter().filter(|(_, own)| template::has_clock(own)) {
+            let words =
+                output.item.fields.get(name).map_or(Vec::new(), |value| template::words(value));
+            let times = template::words(pattern)
+                .into_iter()
+                .enumerate()
+                .filter(|(at, own)| template::has_clock(own) && *at < words.len());
+            let times = times.filter_map(|(at, _)| Time::among(&words, at));
+            self.time_formats.extend(times.map(|time| (name.clone(), time.format)));
+        }
         if output.entry.is_some() {
             return;
         } else if !output.is_named() {
@@ -968,6 +980,7 @@ impl Destination {
             let part = if template::words(pattern).len() > 1 { "a part of " } else { "" };
             match template::has_mask(pattern) {
                 true => Some(format!("{part}{name}")),
+                false if template::has_clock(pattern) => Some(format!("{part}{name} (a time)")),
                 false => pattern.contains("{$").then(|| format!("{part}{name} (a generated id)")),
             }
         });

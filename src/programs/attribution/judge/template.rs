@@ -161,7 +161,7 @@ pub(crate) fn bind<'p, 'w>(pattern: &'p str, word: &'w str) -> Option<(&'p str, 
 
 fn read_word<'w>(pattern: &str, name: &str, word: &'w str, known: Known<'_>) -> Option<&'w str> {
     let inside = |start| pattern.strip_prefix(start)?.strip_suffix('}');
-    if pattern == MASKED {
+    if pattern == MASKED || has_clock(pattern) {
         return (word != "null").then_some(MASKED);
     } else if pattern.contains("{$") {
         return bind(pattern, word).filter(|(_, value)| !is_null(value)).map(|_| MASKED);
@@ -184,6 +184,11 @@ fn read_word<'w>(pattern: &str, name: &str, word: &'w str, known: Known<'_>) -> 
 /// True if a pattern matches other words than those of the serial run.
 pub(crate) fn has_mask(pattern: &str) -> bool {
     [MASKED, ANY, "{any:"].iter().any(|mask| pattern.contains(mask))
+}
+
+/// True if a pattern has the placeholder of a time.
+pub(crate) fn has_clock(pattern: &str) -> bool {
+    pattern.contains("{now") || pattern.contains("{kept:now")
 }
 
 pub(crate) fn has_placeholder(text: &str) -> bool {

@@ -1,15 +1,13 @@
 //! Finds the masks that would hide work.
 //!
-//! A value that differs between the serial runs is masked, since no trial could be compared with it. That is harmless for a time, a
+//! A value that differs between the serial runs is masked, since no trial could be compared with it. That is harmless for a
 //! generated id, a record's position or the count of a timer. But a total differs too if a timer also changes it, or if it depends
 //! on the order of records with different keys. Nothing would show a wrong one, so such a mask is a question.
 //!
 //! A run with other numbers in its records shows what is computed from those. It cannot show a count, and it varies only the
-//! numbers that a sample spells out. So the course of a value is examined as well.
+//! numbers that a sample spells out. So the course of a value is examined as well. Times are left to `times`.
 
 use std::collections::{BTreeMap, BTreeSet};
-
-use retrial_env::WallTime;
 
 use super::{
     hints::{has_time, is_binary},
@@ -17,7 +15,7 @@ use super::{
     templates::Example,
 };
 use crate::judge::{
-    ids::{has_digit, seconds},
+    ids::{Time, has_digit},
     ledger::Write,
     serial::SerialRun,
     template::{Fields, MASKED, increment, is_null, words},
@@ -25,9 +23,6 @@ use crate::judge::{
 
 /// The smallest number that is taken for a generated id. Nearly all of 64 bits are larger, and a quota in bytes is not.
 const SMALLEST_ID: f64 = 1e17;
-
-/// In seconds.
-const DAY: f64 = 86_400.0;
 
 /// A field, and the position of a word in it.
 type Place<'f> = (&'f str, usize);
@@ -48,8 +43,8 @@ pub(super) fn hiding_work<'r>(
             let (value, own_marks) = (&example.fields[name], words(marks));
             for (at, word) in words(value).into_iter().enumerate() {
                 let is_masked = marks == MASKED || own_marks.get(at) == Some(&MASKED);
-                let is_time = has_time(value) || seconds(word).is_some();
-                if is_masked && (is_binary(name) || is_time || number(word).is_some()) {
+                let is_time = has_time(word) || Time::of(word).is_some();
+                if is_masked && (is_binary(name) || (!is_time && number(word).is_some())) {
                     all.entry((name, at)).or_default().push((example, word));
                 }
             }
@@ -65,7 +60,6 @@ pub(super) fn hiding_work<'r>(
         let is_changed = entries.values().any(|own| records_change(run, own, place, &backlog));
         entries.retain(|_, own| numbers(run, own).is_some());
         is_changed
-            || is_deadline(series)
             || is_running_sum(run, &mut Vec::from_iter(entries.into_values().flatten()))
             || series
                 .iter()
@@ -74,18 +68,8 @@ pub(super) fn hiding_work<'r>(
     all.into_keys().map(|(name, _)| name.to_owned()).collect()
 }
 
-/// True if each word is a time that lies further ahead of its write than any time zone explains. The program has computed it, like
-/// an expiry or a due date, and a wrong one would not show.
-fn is_deadline(series: &[(&Example<'_>, &str)]) -> bool {
-    series.iter().all(|(example, word)| {
-        let now =
-            WallTime::SIMULATION_START.0 as f64 / 1e3 + example.observed.write.at as f64 / 1e9;
-        seconds(word).is_some_and(|time| time > now + 0.75 * DAY)
-    })
-}
-
-/// True if a word of one entry has had several values, and nothing but the records explains that. Other explanations are the
-/// clock, a generated id, a record's position, the count of a timer, and a measurement: a fraction that does not add up, and stops
+/// True if a word of one entry has had several values, and nothing but the records explains that. Other explanations are
+/// a generated id, a record's position, the count of a timer, and a measurement: a fraction that does not add up, and stops
 /// changing with the input.
 fn records_change<'r>(
     run: &SerialRun,
@@ -98,9 +82,6 @@ fn records_change<'r>(
         let last = example.observed.write;
         let mut values = history(run, last).remove(&place).unwrap_or_default();
         values.retain(|(_, word)| !is_null(word));
-        if has_time(word) || seconds(word).is_some() {
-            return accumulates(&times(&values));
-        }
         let [earlier @ .., _] = &values[..] else { return false };
         let other =
             example.other.and_then(|other| words(other.get(place.0)?).get(place.1).copied());
@@ -130,23 +111,13 @@ fn is_generated(last: &str, earlier: &[(u64, &str)], other: &str) -> bool {
 }
 
 /// True if the [`changes`] of a word add up to two of its largest steps, and differ from the elapsed seconds by more than one step.
-/// A measurement stays within about one step of its first value, and a time or an uptime within one step of the clock.
+/// A measurement stays within about one step of its first value, and an uptime within one step of the clock.
 fn accumulates(values: &[(u64, f64)]) -> bool {
     let [(since, first), .., (until, last)] = *values else { return false };
     let largest = values.windows(2).map(|pair| (pair[1].1 - pair[0].1).abs()).fold(0.0, f64::max);
     // Two equal steps may add up to a little less after rounding.
     (last - first).abs() > 1.99 * largest
         && (last - first - (until - since) as f64 / 1e9).abs() > largest
-}
-
-/// Returns the [`seconds`] of some [`changes`]. A time of day goes on counting after midnight.
-fn times(changes: &[(u64, &str)]) -> Vec<(u64, f64)> {
-    let mut all = Vec::<(u64, f64)>::new();
-    for (at, own) in changes.iter().filter_map(|(at, word)| Some((*at, seconds(word)?))) {
-        let previous = all.last().filter(|_| own < DAY).map_or(own, |(_, previous)| *previous);
-        all.push((at, own + DAY * ((previous - own) / DAY).round()));
-    }
-    all
 }
 
 /// Returns the places of an entry to which a timer keeps giving new values. Both serial runs may be equally long, so their final

@@ -16,6 +16,7 @@
 //! | `rerun` | what other or fewer records change, and what is read after a restart |
 //! | `masks` | the masked values that records change |
 //! | `templates` | generalises the outputs of a sample's records |
+//! | `times` | the masked values that follow the clock |
 //! | `variables` | the generated ids |
 //! | `intermediate` | the values that entries pass through |
 //! | `background` | the writes at the start, and those of a timer |
@@ -34,6 +35,7 @@ mod rerun;
 mod splits;
 mod state;
 mod templates;
+mod times;
 mod variables;
 
 use std::{
@@ -66,8 +68,12 @@ use crate::judge::{
     ledger::Write,
     serial::{Class, SerialRun},
     spec::{Destination, SerialOutput, Spec},
-    template::{Known, has_mask, read_value},
+    template::{ANY, Known, has_mask, read_value},
 };
+
+const MAY_HIDE_WORK: &str = "it differs between two runs without faults, so a wrong value would not show. But records seem to change \
+                             it, or it is a time that does not follow the clock. It can be compared if it depends only on the records \
+                             of one key, or if it keeps its distance from the clock";
 
 /// A proposed contract.
 pub struct Proposal {
@@ -299,10 +305,6 @@ fn add(
             .extend((found.mask != contract.mask_of(output)).then(|| (name.clone(), found.mask)));
     }
     new.causes.extend(found.causes);
-    let why = "it differs between two runs without faults, so a wrong value would not show. But it is a deadline, or records seem to \
-               change it. To have it compared, compute it only from the records of one key, and not from the clock or by chance";
-    let hidden = found.hidden.iter().map(|field| Untested::Masked(output, field).to_string());
-    new.untested.extend(hidden.map(|name| (name, why.into())));
     let required =
         ContractPlan { require: [(name.clone(), Level::AtLeastOnce)].into(), ..new.clone() };
     let fitted = Destination::fit(output, plan, &required, &runs[0]).map_err(|line| {
@@ -322,6 +324,20 @@ fn add(
     // Lookups and logs may have any content.
     let is_work =
         contract.level_of(output).is_some() || hints::of_destination(runs, output).is_none();
+    let (mut hidden, mut values) = (found.hidden, intermediate::values(&destination, runs));
+    if is_work && !destination.is_printed {
+        let causes = &mut new.causes[contract.causes.len()..];
+        hidden.extend(
+            causes.iter_mut().flat_map(|cause| times::add(cause, &destination.layout, runs)),
+        );
+        let others = times::intermediate(causes, &destination.layout, runs);
+        values.extend(others.into_iter().map(|field| (field, vec![ANY.to_owned()])));
+    }
+    new.untested.extend(
+        hidden
+            .iter()
+            .map(|field| (Untested::Masked(output, field).to_string(), MAY_HIDE_WORK.into())),
+    );
     let is_uncaused = |write: &Write| {
         write.output.destination == *output && (found.has_background || write.during.is_none())
     };
@@ -334,7 +350,6 @@ fn add(
     } else if is_work {
         new.background.insert(name.clone(), contents());
     }
-    let values = intermediate::values(&destination, runs);
     let is_compared = !(destination.has_background && destination.templates.is_empty());
     new.intermediate.extend((is_compared && !values.is_empty()).then_some((name, values)));
     *contract = new;

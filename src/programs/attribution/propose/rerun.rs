@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::hints::{embedded_database, hint};
 use crate::{
-    judge::{ids::seconds, items::without_indices, serial::SerialRun, template::words},
+    judge::{ids::Time, items::without_indices, serial::SerialRun, template::words},
     recording::{Fact, Recording},
 };
 
@@ -202,9 +202,9 @@ fn is_alike(one: &Content, other: &Content) -> bool {
     one.len() == other.len()
         && one.into_iter().zip(other).all(|(one, other)| {
             one == other
-                || seconds(one)
-                    .zip(seconds(other))
-                    .is_some_and(|(one, other)| (one - other).abs() < MAX_SECONDS)
+                || Time::of(one)
+                    .zip(Time::of(other))
+                    .is_some_and(|(one, other)| (one.utc() - other.utc()).abs() < MAX_SECONDS)
         })
 }
 

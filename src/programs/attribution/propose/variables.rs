@@ -9,7 +9,7 @@ use retrial_plan::{CausedOutput, ContractPlan, Untested};
 
 use super::{hints::has_time, masks::number};
 use crate::judge::{
-    ids::{is_time, time},
+    ids::{Time, is_time, time},
     ledger::last_name,
     spec::SerialOutput,
     template::{MASKED, map_words, skeleton, words},
@@ -50,8 +50,9 @@ pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<Ser
         let is_id = || {
             !id.is_incidental
                 && (id.is_sequence() || id.is_generated())
-                // A running total looks like a sequence, and is asked about already.
-                && !contract.untested.contains_key(&Untested::Masked(&id.output, &id.field).to_string())
+                // A running total looks like a sequence, and is asked about already. One that begins at a time is no total.
+                && (!contract.untested.contains_key(&Untested::Masked(&id.output, &id.field).to_string())
+                    || id.values.values().all(|value| has_time(value)))
         };
         if uses.is_empty() && !is_id() {
             continue;
@@ -145,7 +146,10 @@ impl<'m> Place<'m> {
         // Entries are not in the order of their last writes.
         numbers.sort_unstable();
         numbers.windows(2).all(|pair| pair[0].abs_diff(pair[1]) <= MAX_STEP)
-            && !self.values.values().any(|value| has_time(value) && value.contains(['T', ':']))
+            && !self
+                .values
+                .values()
+                .any(|value| Time::of(value).is_some() && value.contains(['T', ':']))
     }
 
     /// True if it looks random. A duration is one number with a unit, and a time has no other letters than those of ISO 8601.

@@ -4,6 +4,7 @@
 
 use std::{collections::BTreeSet, fmt, fs, path::Path, sync::LazyLock, thread};
 
+use retrial_env::WallTime;
 use retrial_plan::Guarantee;
 use serde::Deserialize;
 
@@ -129,10 +130,18 @@ impl Recorded {
         self.specs = all.collect();
         for (variant, run) in ["second run", "backlog"].into_iter().zip(&self.runs[1..]) {
             let copies = run.aborted.keys().map(|record| (record.clone(), 0)).collect();
+            // A trial begins when the first run does.
+            let mut run = run.clone();
+            let later =
+                (SerialRun::SECOND_START.0 - WallTime::SIMULATION_START.0) as u64 * 1_000_000;
+            run.observations
+                .iter_mut()
+                .filter(|_| variant == "second run")
+                .for_each(|own| own.at += later);
             self.trials.push(Trial {
                 variant: variant.into(),
                 plan: Arc::clone(&self.plan),
-                recording: run.clone(),
+                recording: run,
                 logs: FinalLogs { copies, required: None },
                 ledger: Vec::new(),
             });

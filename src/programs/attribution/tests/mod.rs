@@ -53,7 +53,7 @@ fn planted(plan: &Plan) -> PlantedIds {
 }
 
 /// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `fault` is a fault, and
-/// `calm` ends its round. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
+/// `calm` ends its round. `wait 5` lets five seconds pass. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
 /// same transaction. A send that ends with `>1` goes to that partition.
 fn history(plan: &Plan, steps: &str) -> History {
     let mut history = History { events: Vec::new(), ..retrial_script::history_of("") };
@@ -69,12 +69,11 @@ fn history(plan: &Plan, steps: &str) -> History {
             by = format!("billing/{member}").into();
         } else if head == "fault" {
             history.append("trial".into(), None, TrialEvent::Step { step: 0, say: None }.into());
-        } else if head == "calm" {
-            history.append(
-                "trial".into(),
-                None,
-                TrialEvent::Milestone { name: EventName::Quiescent }.into(),
-            );
+        } else if head == "calm" || head == "wait" {
+            let name = if head == "calm" { EventName::Quiescent } else { EventName::CaughtUp };
+            history.append("trial".into(), None, TrialEvent::Milestone { name }.into());
+            history.events.last_mut().unwrap().at +=
+                rest.parse::<u64>().unwrap_or(0) * 1_000_000_000;
         } else if let Ok(number) = head.parse::<u64>() {
             let producer = if rest == "foreign" { "web" } else { "shop" };
             let record = RecordId { producer: producer.into(), number, attempt: 1 };

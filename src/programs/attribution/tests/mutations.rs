@@ -32,6 +32,8 @@ enum Mutation {
     Exchange,
     /// An output gets the generated id of another record.
     Reuse,
+    /// A time that the contract gives a distance from the clock moves by at least a day.
+    MoveTime,
     /// It must be a duplicate, and nothing else.
     Repeat,
     /// This and the next one must change no verdict.
@@ -41,7 +43,7 @@ enum Mutation {
 
 use Mutation::*;
 
-const ALL: [Mutation; 14] = [
+const ALL: [Mutation; 15] = [
     Drop,
     Add,
     AddElsewhere,
@@ -53,6 +55,7 @@ const ALL: [Mutation; 14] = [
     Swap,
     Exchange,
     Reuse,
+    MoveTime,
     Repeat,
     ReorderFields,
     SplitBatch,
@@ -205,10 +208,11 @@ impl Target<'_> {
             || (self.is_retry && !is_copied)
             || mask
                 .any(|masked| matches_pattern(&format!("*.{masked}"), &format!(".{}", path(field))))
-            || self
-                .patterns(field)
-                .iter()
-                .any(|pattern| ["{*}", "{any:", "{...}"].iter().any(|mask| pattern.contains(mask)))
+            || self.patterns(field).iter().any(|pattern| {
+                ["{*}", "{any:", "{...}", "{now", "{kept:"]
+                    .iter()
+                    .any(|mask| pattern.contains(mask))
+            })
     }
 
     /// Returns the variable in a field, such as `{$payment}`.
@@ -425,6 +429,17 @@ impl Target<'_> {
         Some(changed.into())
     }
 
+    /// Returns it with another date in one of its times.
+    fn move_time(&self, [first, _]: [Index; 2]) -> Option<Vec<Output>> {
+        let mut changed = self.output.clone();
+        let is_time = |field: &&mut Field| {
+            self.patterns(field).iter().any(|own| own.contains("{now") || own.contains("{kept:"))
+        };
+        let time = pick(first, changed.content.fields.iter_mut().filter(is_time))?;
+        time.value = time.value.replacen("2026", "2027", 1).replacen("17", "18", 1).into();
+        (changed.content != self.output.content).then(|| vec![changed])
+    }
+
     /// Returns it with the value that a variable has in the output of another record.
     fn reuse(&self, targets: &[Target<'_>], [first, second]: [Index; 2]) -> Option<Vec<Output>> {
         let fields = self.output.content.fields.iter().enumerate();
@@ -471,6 +486,7 @@ fn attempt(
         // An alternative in `permit` completes its record without it, and so does the dead letter of a rejected record.
         Drop if !target.is_alternative() && targets.iter().any(completes) => return None,
         Exchange => target.exchange(targets, choices)?,
+        MoveTime => vec![(target.at, target.move_time(choices)?)],
         Reuse => vec![(target.at, target.reuse(targets, choices)?)],
         _ => vec![(target.at, target.mutate(mutation, choices)?)],
     };

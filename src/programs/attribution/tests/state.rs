@@ -1,5 +1,8 @@
 //! Programs with state. The records 0 and 2 have one key, and 1 and 3 another.
 
+use proptest::{prelude::*, sample::select};
+use retrial_env::WallTime;
+
 use super::*;
 use crate::EqualOutputs;
 
@@ -77,46 +80,161 @@ fn a_masked_total_is_a_question_whatever_its_first_value() {
     }
 }
 
+const FORMATS: [&str; 11] = [
+    "%s",
+    "%s000",
+    "%s.25",
+    "%Y%m%d%H%M%S",
+    "%Y%m%dT%H%M%S",
+    "%Y%m%dT%H%M%SZ",
+    "%Y-%m-%dT%H:%M:%SZ",
+    "%Y-%m-%dT%H:%M:%S.000+00:00",
+    "%Y-%m-%d~%H:%M:%S",
+    "until:%Y-%m-%dT%H:%M:%S",
+    "%a,~%d~%b~%Y~%H:%M:%S~GMT",
+];
+
+/// Returns the time that is some seconds ahead of the clock of a run. No virtual time passes in these runs.
+fn time(format: &str, now: u64, ahead: i64) -> String {
+    let start = if now / 100 == 2 { SerialRun::SECOND_START } else { WallTime::SIMULATION_START };
+    jiff::Timestamp::from_second(start.0 / 1_000 + ahead).unwrap().strftime(format).to_string()
+}
+
 #[test]
 fn a_masked_time_that_records_extend_is_a_question_in_any_format() {
-    let formats = [
-        "%s",
-        "%s000",
-        "%Y%m%d%H%M%S",
-        "%Y%m%dT%H%M%S",
-        "%Y%m%dT%H%M%SZ",
-        "%Y-%m-%dT%H:%M:%SZ",
-        "%Y-%m-%dT%H:%M:%S.000+00:00",
-        "%Y-%m-%d~%H:%M:%S",
-        "until:%Y-%m-%dT%H:%M:%S",
-        "%a,~%d~%b~%Y~%H:%M:%S~GMT",
-    ];
     let plan = plan("");
-    for format in formats {
-        // Each record adds an hour, or else sets the time anew, with some jitter.
-        for (seconds, is_asked) in [([0, 3600, 7200, 10_800], true), ([0, 1, 0, 1], false)] {
+    for format in FORMATS {
+        // Each record adds an hour, or else sets the time anew.
+        for step in [3600, 0] {
             let program = |_, now: u64| {
-                let second = 1_767_225_600 + (now / 100 * 7) as i64 + seconds[now as usize % 100];
                 format!(
                     "table/0 name=licence until={}",
-                    jiff::Timestamp::from_second(second).unwrap().strftime(format)
+                    time(format, now, step * (now as i64 % 100))
                 )
             };
             let untested = proposal(&plan, program).contract.untested;
-            assert_eq!(untested.contains_key("until in table"), is_asked, "{format}: {untested:?}");
+            assert_eq!(untested.contains_key("until in table"), step > 0, "{format}: {untested:?}");
         }
     }
 }
 
-#[test]
-fn a_masked_deadline_is_a_question_although_one_record_sets_it() {
-    for (hours, is_asked) in [(0, false), (14, false), (24, true), (30 * 24, true)] {
-        let program = |number, now: u64| {
-            format!("table/{number} id=order-{number} until={}", 1_767_225_600 + 3600 * hours + now)
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn a_time_must_keep_its_distance_from_the_clock(
+        format in select(&FORMATS[..]),
+        ahead in select(&[0, 90, 1_800, -90 * 86_400, 30 * 86_400, 3_650 * 86_400][..]),
+        error in select(&[0, -900, -5, 5, 1_800, 86_400][..]),
+        output in select(&["POST id=order-#", "table/# id=order-#", "table/0 name=licence", "topic~bills/# key=key-#"][..]),
+    ) {
+        let write = |number: u64, now, ahead| {
+            format!("{} until={}", output.replace('#', &number.to_string()), time(format, now, ahead))
         };
-        let untested = proposal(&plan(""), program).contract.untested;
-        assert_eq!(untested.contains_key("until in table"), is_asked, "{hours}: {untested:?}");
+        let program = |number, now| write(number, now, ahead);
+        prop_assert!(proposal(&plan(""), program).contract.untested.is_empty());
+        let verdict = judge_with("", program, &[0, 1, 2], &format!("3; {}", write(3, 400, ahead + error)));
+        prop_assert_eq!(verdict.is_empty(), error == 0, "{}", verdict);
     }
+}
+
+#[test]
+fn a_time_keeps_its_unit_its_zone_its_date_and_its_bucket() {
+    for (usual, actual, ahead, is_right) in [
+        ("%s", "%s000", 0, false),
+        ("%FT%T+00:00", "%FT%T+09:00", 0, false),
+        ("%FT%T+00:00", "%FT%T-05:30", -19_800, true),
+        ("%FT%T+00:00", "%FT%T", 0, false),
+        ("%FT%TZ", "%FT%T.5Z", 0, true),
+        ("%FT%T", "%T", 0, false),
+        ("%FT%H:00:00", "%FT%H:00:00", 3_600, false),
+        ("%FT%H:00:00", "%FT%T", -17, false),
+    ] {
+        let write = |number, format, now, ahead| {
+            format!("POST id=order-{number} at={}", time(format, now, ahead))
+        };
+        let rest = format!("3; {}", write(3, actual, 400, ahead));
+        let verdict = judge_with("", |number, now| write(number, usual, now, 0), &[0, 1, 2], &rest);
+        assert_eq!(verdict.is_empty(), is_right, "{usual}, {actual}: {verdict}");
+    }
+}
+
+#[test]
+fn a_time_that_an_entry_keeps_is_judged_at_its_first_write() {
+    let row = |number, now, days: i64| {
+        let until = time("%s", now, days * 86_400);
+        ["new", "paid"]
+            .map(|state| format!("table/{number} id=order-{number} state={state} until={until};"))
+    };
+    for days in [30, 600] {
+        let rest = format!("3; {}", row(3, 400, days).join("wait 600;"));
+        let verdict =
+            judge_with("", |number, now| row(number, now, 30).concat(), &[0, 1, 2], &rest);
+        assert_eq!(verdict.is_empty(), days == 30, "{verdict}");
+    }
+}
+
+#[test]
+fn an_intermediate_time_is_free_only_if_the_serial_runs_have_another_there() {
+    let row = |number, now, pending: i64| {
+        let all = [("new", pending), ("paid", 3_600)]
+            .map(|(state, ahead)| (state, time("%s", now, ahead)));
+        all.map(|(state, until)| {
+            format!("table/{number} id=order-{number} state={state} until={until};")
+        })
+        .concat()
+    };
+    for (usual, actual, is_right) in [(3_600, 3_600, true), (3_600, 60, false), (60, 60, true)] {
+        let rest = format!("3; {}", row(3, 400, actual));
+        let verdict = judge_with("", |number, now| row(number, now, usual), &[0, 1, 2], &rest);
+        assert_eq!(verdict.is_empty(), is_right, "{usual}, {actual}: {verdict}");
+    }
+}
+
+#[test]
+fn only_a_time_that_the_serial_runs_keep_may_be_from_an_earlier_round() {
+    for (is_renewed, expected) in [(false, "{kept:now}"), (true, "{now}")] {
+        let write = |number, now, at: u64| {
+            format!("table/0 name=session count={number} at={};", time("%s", now, at as i64))
+        };
+        let program = |_, now: u64| {
+            format!(
+                "{} wait 7",
+                write(now % 100, now, if is_renewed { 7 * (now % 100) } else { 0 })
+            )
+        };
+        let contract = proposal(&plan(""), program).contract;
+        assert!(
+            contract.causes.iter().all(|cause| cause.content["at"] == expected),
+            "{contract:?}"
+        );
+        let verdict =
+            judge_with("", program, &[0, 1, 2], &format!("calm; 3; {}", write(3, 400, 0)));
+        assert_eq!(verdict.contains("mask."), is_renewed, "{verdict}");
+    }
+}
+
+#[test]
+fn a_time_may_be_read_at_any_moment_of_its_record_and_may_be_rounded() {
+    let write = |number, now, ahead: i64| {
+        format!("POST id=order-{number} until={}", time("%s", now, 1_800 + ahead))
+    };
+    let program = |number, now| write(number, now, 0);
+    for (steps, ahead, is_right) in [
+        ("3; wait 600", 0, true),
+        ("3; wait 600; 3", 300, true),
+        ("3; wait 600", 610, false),
+        ("wait 600; 3", 300, false),
+    ] {
+        let verdict =
+            judge_with("", program, &[0, 1, 2], &format!("{steps}; {}", write(3, 400, ahead)));
+        assert_eq!(verdict.is_empty(), is_right, "{steps}, {ahead}: {verdict}");
+    }
+    let hourly =
+        |number, now| format!("POST id=order-{number} hour={}", time("%Y-%m-%dT%H:00", now, 0));
+    assert_eq!(proposal(&plan(""), hourly).contract.causes[0].content["hour"], "{now~1h}");
+    let timed = |number, now: u64| format!("POST id=order-{number} took=00:00:00.{now}");
+    assert!(proposal(&plan(""), timed).contract.untested.is_empty());
 }
 
 #[test]
@@ -157,6 +275,11 @@ fn a_checkpoint_is_a_position_only_if_other_records_lead_to_the_same() {
         ("0; 1; state/a at=2 tick=1", "1; state/a at=2 tick=1; state/a at=2 tick=2", true),
         ("0; state/a count=1; 1; state/a count=2", "1; state/a count=1", false),
         ("0; state/b key=key-0; 1; state/a at=2", "1; state/a at=2", false),
+        (
+            "state/b sum=0; 0; state/b sum=5; 1; state/b sum=0",
+            "state/b sum=0; wait 1; 1; state/b sum=-6",
+            false,
+        ),
         // These show nothing: no record was skipped, or the checkpoint is older than the input.
         ("1; state/a count=1", "1; state/a count=1", false),
         ("state/a count=0; 0; 1", "state/a count=0; 1", false),

@@ -56,9 +56,7 @@ const PACES: [(Duration, Duration); 2] =
     [(Duration::from_secs(1), TAIL), (Duration::from_secs(12), Duration::from_secs(200))];
 /// How long a serial run usually waits for outputs after its last record.
 pub(super) const TAIL: Duration = ContractPlan::TAIL;
-/// The second run begins at 01:07:13.250 instead of midnight, so that all times differ but not the date, for which a
-/// database may have a partition.
-const LATER: WallTime = WallTime(1_767_229_633_250);
+const LATER: WallTime = SerialRun::SECOND_START;
 /// A serial run takes at least a virtual second for each record.
 const MAX_RECORDS: u64 = 2_000;
 /// Plans whose idle timeouts are at most this share their serial runs, which have the default.
