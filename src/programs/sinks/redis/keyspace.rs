@@ -10,7 +10,7 @@ use bytes::Bytes;
 use retrial_history::{Change, Content, Field, Medium, NodeName, Output};
 use xxhash_rust::xxh3::Xxh3;
 
-use super::value::{Action, Edit, Item, Kind, Value};
+use super::value::{Action, Edit, Item, Kind, Value, requested_ttl};
 use crate::{content::Decoder, names::generalise};
 
 /// The number of a database, and a key in it.
@@ -117,8 +117,11 @@ impl Keyspace {
             self.keep(key, value);
             *left -= 1;
             if *left == 0
-                && let Some(found) = reading.values.remove(key)
+                && let Some(mut found) = reading.values.remove(key)
             {
+                // A reading shows only what is left of a TTL.
+                let mut latest = by_key[key].iter().rev().filter(|_| !others.is_empty());
+                found.granted = latest.find_map(|own| requested_ttl(&own.name, &own.arguments));
                 let mut writers: Vec<_> = others.iter().copied().collect();
                 let is_ambiguous = writers.len() > 1;
                 if writers.is_empty() {

@@ -83,6 +83,21 @@ fn ttl(unit: &[u8], time: &[u8]) -> Option<String> {
     Some(if unit.ends_with(b"at") { format!("until {seconds}") } else { seconds.to_string() })
 }
 
+/// Returns the TTL that a command asks for, given the arguments after its key.
+pub(super) fn requested_ttl(name: &str, arguments: &[Bytes]) -> Option<String> {
+    match (name, arguments) {
+        ("expire" | "pexpire" | "expireat" | "pexpireat" | "setex" | "psetex", [time, ..]) => {
+            ttl(name.as_bytes(), time)
+        }
+        ("set", [_, options @ ..]) | ("getex", options) => {
+            let mut pairs = options.windows(2);
+            let pair = pairs.find(|pair| has_option(&pair[..1], &["ex", "px", "exat", "pxat"]))?;
+            ttl(&pair[0], &pair[1])
+        }
+        _ => None,
+    }
+}
+
 fn has_option(words: &[Bytes], names: &[&str]) -> bool {
     words.iter().any(|word| names.iter().any(|name| word.eq_ignore_ascii_case(name.as_bytes())))
 }
@@ -126,7 +141,7 @@ impl Value {
 
     /// Adds to a value that was read what only the model knows.
     pub fn with_ttl_of(self, model: &Value) -> Value {
-        Value { granted: self.expires.and(model.granted.clone()), ..self }
+        Value { granted: self.expires.and(self.granted.clone().or(model.granted.clone())), ..self }
     }
 
     /// Returns the edits that lead to another value, with the removals first.
@@ -153,10 +168,11 @@ impl Value {
         if !self.exists() {
             (self.expires, self.granted) = (None, None);
         }
+        let requested = requested_ttl(name, arguments);
         match (name, arguments) {
             ("del" | "unlink" | "getdel", _) => Some(std::mem::take(self).edit_all(Action::Remove)),
-            ("expire" | "pexpire", [time]) => {
-                let granted = ttl(name.as_bytes(), time)?;
+            ("expire" | "pexpire", [_]) => {
+                let granted = requested?;
                 let is_other = self.granted.replace(granted.clone()) != Some(granted);
                 let is_new = self.expires.replace(LATER).is_none() || is_other;
                 Some(if is_new || self.kind.is_whole() {
@@ -166,8 +182,8 @@ impl Value {
                 })
             }
             // The time may have passed, so only a reading shows what is left.
-            ("expireat" | "pexpireat", [time]) => {
-                self.granted = Some(ttl(name.as_bytes(), time)?);
+            ("expireat" | "pexpireat", [_]) => {
+                self.granted = Some(requested?);
                 Some(if self.expires.is_some() {
                     self.edit_all(Action::Update)
                 } else {
@@ -176,18 +192,14 @@ impl Value {
             }
             ("setnx", _) if self.exists() => Some(Vec::new()),
             ("setnx" | "getset" | "mset", [value]) => Some(self.set(value, None, None)),
-            ("setex" | "psetex", [time, value]) => {
-                Some(self.set(value, Some(LATER), Some(ttl(name.as_bytes(), time)?)))
+            ("setex" | "psetex", [_, value]) => {
+                Some(self.set(value, Some(LATER), Some(requested?)))
             }
             ("set", [value, options @ ..]) => {
                 let is_prevented = has_option(options, &[if self.exists() { "nx" } else { "xx" }]);
                 let kept = self.expires.filter(|_| has_option(options, &["keepttl"]));
-                let given = options
-                    .windows(2)
-                    .find(|pair| has_option(&pair[..1], &["ex", "px", "exat", "pxat"]));
-                let granted =
-                    given.map_or(kept.and(self.granted.clone()), |pair| ttl(&pair[0], &pair[1]));
-                let given = given.map(|_| LATER);
+                let given = requested.is_some().then_some(LATER);
+                let granted = requested.or(kept.and(self.granted.clone()));
                 Some(if is_prevented {
                     Vec::new()
                 } else {
