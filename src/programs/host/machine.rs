@@ -451,7 +451,7 @@ impl ProgramObserver {
                 }
                 _ => None,
             };
-            let Some(((id, payload), topic)) = sent else {
+            let Some(((id, (payload, timestamp)), topic)) = sent else {
                 trial.machines.record_of_client(node, &client, kind);
                 continue;
             };
@@ -460,7 +460,7 @@ impl ProgramObserver {
                 trial.machines.record_of_client(node, &client, event.into());
             }
             let sent = trial.machines.record_of_client(node, &client, kind);
-            let record = SentRecord { id, topic: &topic, payload };
+            let record = SentRecord { id, topic: &topic, payload, timestamp: *timestamp };
             self.sinks().iter().for_each(|sink| sink.on_record(&self.process(), &record, sent));
         }
         if matches!(self.real.role, Role::Member(_)) {

@@ -6,6 +6,7 @@ use retrial_env::{BoxFuture, Env};
 use retrial_history::{EventId, NodeName, RecordId};
 use retrial_kernel::FileObserver;
 use retrial_plan::{Command, StateExpectation};
+use retrial_types::Timestamp;
 use retrial_wire::Payload;
 
 use crate::{
@@ -37,6 +38,7 @@ pub struct SentRecord<'r> {
     pub id: &'r RecordId,
     pub topic: &'r str,
     pub payload: &'r Payload,
+    pub timestamp: Timestamp,
 }
 
 /// Work of a server that may still change its data, although its client may have given up on it.

@@ -183,7 +183,7 @@ impl Wire {
         self.emit(&node, ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(topic), key });
         self.sent_topics.entry(Arc::clone(topic)).or_default();
         self.events.extend(equal.map(|equal| (Arc::clone(&node), equal.into())));
-        self.seen.sent.insert(id.clone(), record.into());
+        self.seen.sent.insert(id.clone(), (record.into(), record.timestamp));
         self.sends.add(id, node, scope, outgoing.clone(), now)
     }
 

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use retrial_history::{Delivery, RecordId};
 use retrial_protocol::batch::{Record, RecordHeader};
+use retrial_types::Timestamp;
 use rustc_hash::FxHashMap as HashMap;
 
 /// The key, the value and the headers of a record.
@@ -32,5 +33,6 @@ impl From<&Record> for Payload {
 #[allow(missing_docs)]
 pub struct Seen {
     pub received: Vec<(Delivery, Payload)>,
-    pub sent: HashMap<RecordId, Payload>,
+    /// Each with its timestamp.
+    pub sent: HashMap<RecordId, (Payload, Timestamp)>,
 }
