@@ -52,7 +52,7 @@ impl Subject {
         all.collect()
     }
 
-    /// Applies a function to the shares that each required destination must lack.
+    /// Applies a function to the shares that each destination must lack.
     pub(super) fn withheld<R>(
         &self,
         logs: &FinalLogs,
@@ -60,7 +60,7 @@ impl Subject {
         map: impl Fn(&Withheld<'_>) -> Option<R>,
     ) -> Vec<(&Destination, R)> {
         let judge = &self.judge();
-        let all = self.spec.required().filter_map(|destination| {
+        let all = self.spec.of_work().filter_map(|destination| {
             let totals = Totals { judge, name: &self.name, destination, logs, sent };
             Some((destination, map(&Withheld::of(&totals)?)?))
         });

@@ -12,7 +12,7 @@ use crate::judge::{
     ids::Slots,
     items::{Item, columns, fields, payload, without_indices},
     ledger::Input,
-    template::{Fields, Known, MASKED, is_null, read_value},
+    template::{Fields, Known, MASKED, is_null, read_value, words},
 };
 
 type Columns<'f> = BTreeMap<String, Vec<&'f str>>;
@@ -73,7 +73,9 @@ fn matches(
     // Content that lists only how it differs from the usual output needs all the rest of that, except what the work
     // would have generated.
     let unlisted = usual.iter().filter(|(name, values)| {
-        content.is_empty() || (longest_match(content, name).is_none() && **values != [MASKED])
+        let is_generated =
+            matches!(values[..], [value] if value.contains(MASKED) && words(value).len() == 1);
+        content.is_empty() || (longest_match(content, name).is_none() && !is_generated)
     });
     let mut unlisted = unlisted.map(|(name, _)| name);
     let is_partial = content.is_empty()

@@ -103,7 +103,8 @@ impl Judge<'_> {
         let is_usual = spec.setup.select(Some(&output.destination)).next().is_some()
             && !spec.uncaused.contains_key(&output.destination);
         let is_permitted = |item: &Item| self.is_permitted(output, item, work);
-        if matches!(output.change, Change::Delete(_)) || (is_usual && !write.is_lasting()) {
+        let is_tombstone = self.ledger.defect(work) == Some(Irregularity::Tombstone);
+        if is_tombstone && matches!(output.change, Change::Delete(_)) {
             return true;
         }
         let items = self.items(write);

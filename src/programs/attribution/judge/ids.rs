@@ -209,13 +209,16 @@ impl Time {
         let two = |digits: Option<&str>| digits.filter(|own| has_digit(own))?.parse::<f64>().ok();
         let clock = (1..parts.len()).find_map(|at| {
             let hour = two(parts[at - 1].get(parts[at - 1].len().checked_sub(2)?..))?;
+            // In `order-17:1767225600`, the colon is no part of a time.
+            let minute =
+                parts[at].split_at_checked(2).filter(|own| !own.1.starts_with(char::is_numeric));
             let second = two(parts
                 .get(at + 1)
                 .filter(|_| parts[at].len() == 2)
                 .and_then(|own| own.get(..2)));
             Some((
                 hour,
-                60.0 * two(parts[at].get(..2))? + second.unwrap_or(0.0),
+                60.0 * two(minute.map(|own| own.0))? + second.unwrap_or(0.0),
                 parts[at..].concat(),
             ))
         });
@@ -268,6 +271,11 @@ impl Time {
 
     pub fn has_date(self) -> bool {
         self.format.date > 0
+    }
+
+    /// Returns the most colons that it is written with.
+    pub fn colons(self) -> usize {
+        2 * usize::from(self.format.has_time_of_day) + usize::from(self.format.has_zone)
     }
 
     pub fn utc(self) -> f64 {

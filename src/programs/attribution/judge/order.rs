@@ -35,7 +35,7 @@ pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
             diverted.get(&work) == Some(&receipt)
                 || rejection.is_some_and(|own| own.event < write.event && own.receipt == receipt)
         };
-        if spec.required().any(|destination| destination.name == write.output.destination)
+        if spec.of_work().any(|destination| destination.name == write.output.destination)
             && own.any(|(work, receipt)| has_ended(work, receipt) && judge.lacks_effect(work))
         {
             later.push(write);

@@ -457,6 +457,12 @@ impl Spec {
         self.destinations.values().filter(|destination| destination.asked.is_none())
     }
 
+    /// Returns those and the ones whose entries expire. Such an entry may be a licence as well as a cache, so its content matters even
+    /// while its owner has not said whether its loss does.
+    pub(crate) fn of_work(&self) -> impl Iterator<Item = &Destination> {
+        self.destinations.values().filter(|own| own.asked.is_none() || !own.layout.is_permanent)
+    }
+
     /// True if a write adds an entry where the serial run leaves none.
     pub(crate) fn must_remove(&self, write: &Write) -> bool {
         self.emptied.contains_key(&write.output.destination) && write.is_lasting()

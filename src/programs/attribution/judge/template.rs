@@ -149,24 +149,41 @@ pub(crate) fn read_value(
     let compared: Vec<_> = pairs
         .map(|(expected, actual)| read_word(expected, name, actual, known))
         .collect::<Option<_>>()?;
-    Some(map_words(pattern, |at, _| compared[at].to_owned()))
+    Some(map_words(pattern, |at, _| compared[at].clone()))
+}
+
+/// Splits the pattern of a word into the text before its mask, time or variable, that placeholder, and the text after it.
+pub(crate) fn around_mask(pattern: &str) -> Option<[&str; 3]> {
+    let start = [MASKED, "{$", "{now", "{kept:"].iter().find_map(|mark| pattern.find(mark))?;
+    let end = start + pattern[start..].find('}')? + 1;
+    Some([&pattern[..start], &pattern[start..end], &pattern[end..]])
+}
+
+/// Returns such a pattern as it is compared: `shipped:{*}` for `shipped:{now}`.
+fn with_plain_mask(pattern: &str) -> Option<String> {
+    around_mask(pattern).map(|[head, _, tail]| [head, MASKED, tail].concat())
 }
 
 /// Returns the name of the variable in a pattern such as `pay_{$id}`, and its value in a word.
 pub(crate) fn bind<'p, 'w>(pattern: &'p str, word: &'w str) -> Option<(&'p str, &'w str)> {
-    let (head, rest) = pattern.split_once("{$")?;
-    let (variable, tail) = rest.split_once('}')?;
+    let [head, placeholder, tail] = around_mask(pattern)?;
+    let variable = placeholder.strip_prefix("{$")?.strip_suffix('}')?;
     Some((variable, word.strip_prefix(head)?.strip_suffix(tail)?))
 }
 
-fn read_word<'w>(pattern: &str, name: &str, word: &'w str, known: Known<'_>) -> Option<&'w str> {
+fn read_word(pattern: &str, name: &str, word: &str, known: Known<'_>) -> Option<String> {
     let inside = |start| pattern.strip_prefix(start)?.strip_suffix('}');
-    if pattern == MASKED || has_clock(pattern) {
-        return (word != "null").then_some(MASKED);
-    } else if pattern.contains("{$") {
-        return bind(pattern, word).filter(|(_, value)| !is_null(value)).map(|_| MASKED);
+    if let Some(masked) = with_plain_mask(pattern) {
+        let masked = known.input.map_or(masked.clone(), |input| fill(&masked, input));
+        let is_null = ["", "null"].iter().any(|null| masked.replace(MASKED, null) == word);
+        // A placeholder whose value is not known matches any text.
+        let head = masked.split('{').take(1);
+        let rest =
+            masked.split('{').skip(1).map(|own| own.split_once('}').map_or(own, |own| own.1));
+        let parts = Vec::from_iter(head.chain(rest)).into_iter();
+        return (!is_null && matches_parts(parts, word)).then_some(masked);
     } else if let Some(choices) = inside("{any:") {
-        return choices.split(':').any(|choice| choice == word).then_some(MASKED);
+        return choices.split(':').any(|choice| choice == word).then(|| MASKED.to_owned());
     }
     let is_match = if pattern == word || pattern == SERIAL {
         true
@@ -178,7 +195,7 @@ fn read_word<'w>(pattern: &str, name: &str, word: &'w str, known: Known<'_>) -> 
     } else {
         known.input.map_or(has_placeholder(pattern), |input| fill(pattern, input) == word)
     };
-    is_match.then_some(word)
+    is_match.then(|| word.to_owned())
 }
 
 /// True if a pattern matches other words than those of the serial run.
@@ -220,7 +237,8 @@ pub(crate) fn generalise(text: &str, input: &Slots) -> String {
 pub(crate) fn instantiate(template: &Template, input: &Slots) -> Fields {
     let instantiated = template.iter().map(|(name, pattern)| {
         let value = map_words(&fill(pattern, input), |_, word| {
-            if has_placeholder(word) { MASKED } else { word }.to_owned()
+            with_plain_mask(word)
+                .unwrap_or_else(|| if has_placeholder(word) { MASKED } else { word }.to_owned())
         });
         (name.clone(), value)
     });

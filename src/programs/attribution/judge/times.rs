@@ -15,10 +15,13 @@ use crate::judge::{
     items::Item,
     ledger::{Ledger, Write},
     spec::Destination,
-    template::{ANY, Known, Template, has_clock, read, words},
+    template::{ANY, Known, Template, around_mask, has_clock, read, words},
     totals::Finding,
     unexpected::Remains,
 };
+
+/// In seconds. The times of a timer with a short period may all be multiples of a smaller number by chance.
+const MIN_BUCKET: i64 = 10;
 
 /// The placeholder of a time. `{now+30m~1m}` is 30 minutes ahead of the clock, and rounded down to the minute.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,7 +36,7 @@ pub(crate) struct Now {
 
 impl Now {
     pub fn parse(pattern: &str) -> Option<Self> {
-        let inside = pattern.strip_prefix('{')?.strip_suffix('}')?;
+        let inside = around_mask(pattern)?[1].strip_prefix('{')?.strip_suffix('}')?;
         let kept = inside.strip_prefix("kept:");
         let rest = kept.unwrap_or(inside).strip_prefix("now")?;
         let (offset, precision) = rest.split_once('~').unwrap_or((rest, "1s"));
@@ -80,6 +83,7 @@ pub(crate) struct Reading<'r> {
     pub pattern: &'r str,
     pub word: &'r str,
     pub time: Option<Time>,
+    pub item: &'r Item,
     /// The first write of its entry that has it.
     pub first: &'r Write,
     /// The seconds since 1970 between which the clock can have been read for that write, and for the latest record of its own.
@@ -114,14 +118,13 @@ impl Reading<'_> {
             ));
         };
         let skew = judge.plan.clock_skew().as_secs_f64();
-        // The serial runs are too short to tell buckets of ten minutes from those of an hour.
-        let unit = if now.precision % 60 == 0 { 60.0 } else { 1.0 };
-        let is_usual = |time: Time| {
-            time.local % unit == 0.0
-                && destination.time_formats.contains(&(field.clone(), time.format))
-        };
-        if !self.time.is_some_and(is_usual) {
+        let is_usual =
+            |time: &Time| destination.time_formats.contains(&(field.clone(), time.format));
+        let Some(time) = self.time.filter(is_usual) else {
             return Some(format!("{field} has the unusual format {word}"));
+        };
+        if now.precision >= MIN_BUCKET && time.local % now.precision as f64 != 0.0 {
+            return Some(format!("{field} is {word}, which is not rounded like {now}"));
         }
         let must_be_new = is_final && destination.entries.is_some() && !now.is_kept;
         self.distance(now, skew, must_be_new)
@@ -199,6 +202,7 @@ pub(crate) fn readings<'r>(
                     pattern,
                     word,
                     time,
+                    item,
                     first,
                     clocks: [[since(first), first.at], [latest, write.at]].map(|own| own.map(wall)),
                 });
@@ -208,11 +212,11 @@ pub(crate) fn readings<'r>(
     all
 }
 
-/// Returns the first write to each required destination whose time the clock does not explain. A program may mean to use another
+/// Returns the first write to each destination whose time the clock does not explain. A program may mean to use another
 /// time after a fault, so those are questions.
 pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)> {
     let (judge, ledger) = (remains.judge, remains.judge.ledger);
-    let destinations = judge.spec.required().filter(|own| {
+    let destinations = judge.spec.of_work().filter(|own| {
         own.templates.iter().any(|cause| cause.content.values().any(|own| has_clock(own)))
     });
     let findings = destinations.filter_map(|destination| {

@@ -356,7 +356,9 @@ impl<'t> Totals<'t> {
             pending.iter().filter_map(|entry| entry.iter().find_map(|(_, value)| value.as_ref()))
         {
             let key = || {
-                value.iter().filter(|(name, own)| name.starts_with(Field::KEY) && *own != MASKED)
+                value
+                    .iter()
+                    .filter(|(name, own)| name.starts_with(Field::KEY) && !own.contains(MASKED))
             };
             actual.retain(|found| {
                 last(found)

@@ -162,7 +162,7 @@ fn bindings<'r>(remains: &Remains<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Plac
     let has_variable = |pattern: &String| pattern.contains("{$");
     let destinations = judge
         .spec
-        .required()
+        .of_work()
         .filter(|own| own.templates.iter().any(|cause| cause.content.values().any(has_variable)));
     for destination in destinations {
         let mut add = |owner, (position, template): (_, usize), write, item: &Item, known| {

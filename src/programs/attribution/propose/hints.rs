@@ -80,6 +80,13 @@ pub(super) fn of_destination(runs: &[SerialRun; 2], name: &str) -> Option<&'stat
     last.map(|write| hint(&write.output)).reduce(|one, other| one.and(other))?
 }
 
+/// True unless a destination looks like a lookup, a log, a temporary file or telemetry. Those may have any content.
+pub(super) fn is_work(runs: &[SerialRun; 2], name: &str) -> bool {
+    let mut writes = runs.iter().flat_map(|run| run.ledger.writes_to(name));
+    of_destination(runs, name).is_none()
+        || writes.any(|write| write.output.medium == Medium::Expiring)
+}
+
 /// True for a field that may be computed from a secret, which differs between machines and must not be saved.
 fn is_signature(field: &str) -> bool {
     const MARKS: [&str; 8] =

@@ -17,12 +17,14 @@
 //! | `masks` | the masked values that records change |
 //! | `templates` | generalises the outputs of a sample's records |
 //! | `times` | the masked values that follow the clock |
+//! | `affixes` | the text around the part of a word that varies |
 //! | `variables` | the generated ids |
 //! | `intermediate` | the values that entries pass through |
 //! | `background` | the writes at the start, and those of a timer |
 //! | `mirrors` | the hosts among which a program chooses |
 
 mod aborts;
+mod affixes;
 mod background;
 mod hints;
 mod ids;
@@ -190,8 +192,16 @@ fn propose_split(
             continue;
         }
         let given_mask = contract.mask_of(output).to_vec();
-        let proposer =
-            Runs { runs, name: output, hint, is_printed, backlog: &backlog, rerun: &rerun };
+        let is_work = !is_printed && (is_required || hints::is_work(runs, output));
+        let proposer = Runs {
+            runs,
+            name: output,
+            hint,
+            is_printed,
+            is_work,
+            backlog: &backlog,
+            rerun: &rerun,
+        };
         let mask = merged::mask(&contract, output, given_mask.clone());
         let mut found = match proposer.propose(mask) {
             Ok(found) => found,
@@ -206,7 +216,7 @@ fn propose_split(
         let Some(own) = add(&mut contract, plan, output, found, runs).filter(|_| !is_empty) else {
             continue;
         };
-        matches.extend((before..).zip(own).filter(|_| hint.is_none() && !is_printed));
+        matches.extend((before..).zip(own).filter(|_| is_work));
         if may_be_state {
             state.review_masks(&mut contract, output);
         }
@@ -321,9 +331,7 @@ fn add(
             cause.first = templates::first(cause, &matches[0]);
         }
     }
-    // Lookups and logs may have any content.
-    let is_work =
-        contract.level_of(output).is_some() || hints::of_destination(runs, output).is_none();
+    let is_work = contract.level_of(output).is_some() || hints::is_work(runs, output);
     let (mut hidden, mut values) = (found.hidden, intermediate::values(&destination, runs));
     if is_work && !destination.is_printed {
         let causes = &mut new.causes[contract.causes.len()..];

@@ -79,6 +79,8 @@ pub(super) struct Runs<'r> {
     pub name: &'r str,
     pub hint: Option<&'static str>,
     pub is_printed: bool,
+    /// See [`is_work`](super::hints::is_work).
+    pub is_work: bool,
     pub backlog: &'r dyn Fn() -> &'r SerialRun,
     pub rerun: &'r dyn Fn() -> &'r Rerun,
 }
@@ -141,7 +143,7 @@ impl Runs<'_> {
         if by_final_value && self.depends_on_order(&examples) {
             return Err(DEPENDS_ON_ORDER.into());
         }
-        if self.hint.is_none() && !self.is_printed {
+        if self.is_work {
             proposed.hidden = hiding_work(&self.runs[0], &examples, self.backlog, self.rerun);
         }
         proposed.causes = templates(self.name, &self.runs[0], examples);

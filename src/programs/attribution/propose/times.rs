@@ -7,8 +7,10 @@ use std::{
 };
 
 use retrial_env::WallTime;
+use retrial_history::Field;
 use retrial_plan::CausedOutput;
 
+use super::affixes;
 use crate::judge::{
     ids::{DAY, Time},
     items::Layout,
@@ -19,7 +21,7 @@ use crate::judge::{
 
 const STARTS: [WallTime; 2] = [WallTime::SIMULATION_START, SerialRun::SECOND_START];
 
-/// Replaces those masks of an output with `{now}`. Returns the fields whose times remain masked.
+/// Replaces those masks of an output with `{now}`, and narrows each mask to the part of its word that varies. Returns the fields whose times remain masked.
 pub(super) fn add(
     cause: &mut CausedOutput,
     layout: &Layout,
@@ -47,7 +49,9 @@ pub(super) fn add(
             let all = readings(&runs[index].ledger, start, (write, item), &content, |pattern| {
                 pattern == MASKED
             });
-            for reading in all.into_iter().filter(|own| !item.incidental.contains(own.field)) {
+            let is_chosen =
+                |field: &String| field == Field::TTL || !item.incidental.contains(field);
+            for reading in all.into_iter().filter(|own| is_chosen(own.field)) {
                 let (place, next) = (
                     (reading.field, reading.position),
                     write.next.map(|next| &runs[index].ledger.writes[next]),
@@ -62,17 +66,29 @@ pub(super) fn add(
         }
     }
     for ((field, position), own) in places {
-        if let Some(now) = fit(&own) {
-            let now = Now { is_kept: kept.contains(&(field, position)), ..now };
-            let pattern = &mut cause.content[field];
-            *pattern =
-                map_words(
-                    pattern,
-                    |at, word| if at == position { now.to_string() } else { word.to_owned() },
-                );
-        } else if are_times(&own) {
-            hidden.insert(field.clone());
-        }
+        let words = own.iter().zip(runs).flat_map(|(readings, run)| {
+            readings.iter().map(|Reading { word, item, .. }| {
+                let work = item.named.first().filter(|_| !layout.is_whole);
+                (*word, work.map(|work| &run.ledger.inputs[*work]))
+            })
+        });
+        let [head, tail] = affixes::of(&Vec::from_iter(words));
+        // Anything else in the word, such as a total, would be hidden with its time.
+        let colons = |text: &str| text.matches(':').count();
+        let is_only_time = |own: &Reading<'_>| {
+            own.time.is_some_and(|time| {
+                colons(own.word) <= time.colons() + colons(&head) + colons(&tail)
+            })
+        };
+        let now = fit(&own).filter(|_| own.iter().flatten().all(is_only_time));
+        let now = now.map(|now| Now { is_kept: kept.contains(&(field, position)), ..now });
+        hidden.extend((now.is_none() && are_times(&own)).then(|| field.clone()));
+        let placeholder = now.map_or(MASKED.to_owned(), |now| now.to_string());
+        let pattern = &mut cause.content[field];
+        *pattern = map_words(pattern, |at, word| match at == position {
+            true => [&*head, &placeholder, &tail].concat(),
+            false => word.to_owned(),
+        });
     }
     hidden
 }

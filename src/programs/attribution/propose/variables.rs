@@ -12,7 +12,7 @@ use crate::judge::{
     ids::{Time, is_time, time},
     ledger::last_name,
     spec::SerialOutput,
-    template::{MASKED, map_words, skeleton, words},
+    template::{MASKED, has_placeholder, map_words, skeleton, words},
     variables::{Owner, is_random},
 };
 
@@ -29,6 +29,8 @@ struct Place<'m> {
     output: String,
     field: String,
     word: usize,
+    /// The pattern of that word, such as `pay_{*}`.
+    pattern: String,
     is_incidental: bool,
     values: BTreeMap<Owner, &'m str>,
     /// The seconds from its first write to its last.
@@ -49,6 +51,8 @@ pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<Ser
         let uses = Vec::from_iter(places.extract_if(.., |other| id.within(other).is_some()));
         let is_id = || {
             !id.is_incidental
+                // No two records share a word that has the id of one.
+                && !has_placeholder(&id.pattern.replace(MASKED, ""))
                 && (id.is_sequence() || id.is_generated())
                 // A running total looks like a sequence, and is asked about already. One that begins at a time is no total.
                 && (!contract.untested.contains_key(&Untested::Masked(&id.output, &id.field).to_string())
@@ -66,9 +70,13 @@ pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<Ser
         let name = names.find(is_free).expect("the names do not end");
         for place in uses.iter().chain([&id]) {
             let (head, tail) = id.within(place).unwrap_or_default();
+            let variable = format!("{head}{{${name}}}{tail}");
+            // References are to the whole id.
+            let own =
+                if uses.is_empty() { id.pattern.replace(MASKED, &variable) } else { variable };
             let pattern = &mut contract.causes[place.cause].content[&place.field];
             *pattern = map_words(pattern, |at, word| {
-                if at == place.word { format!("{head}{{${name}}}{tail}") } else { word.to_owned() }
+                if at == place.word { &own } else { word }.to_owned()
             });
         }
         named.entry(name).or_default().push(id);
@@ -82,7 +90,8 @@ fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -
     let masked = cause.content.iter().filter(|(field, _)| !is_tracing(field)).flat_map(
         |(field, pattern)| {
             let all = words(pattern).into_iter().enumerate();
-            all.filter(|(_, word)| *word == MASKED).map(move |(word, _)| (field, pattern, word))
+            all.filter(|(_, word)| word.contains(MASKED))
+                .map(move |(word, _)| (field, pattern, word))
         },
     );
     let places = masked.filter_map(|(field, pattern, word)| {
@@ -100,6 +109,7 @@ fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -
             output: cause.output.clone(),
             field: field.clone(),
             word,
+            pattern: words(pattern)[word].to_owned(),
             is_incidental: second.item.incidental.contains(field),
             values,
             elapsed: matches[matches.len() - 1].at.saturating_sub(matches[0].at) as f64 / 1e9,
@@ -173,7 +183,8 @@ impl<'m> Place<'m> {
     fn may_continue(&self, other: &Place<'_>, contract: &ContractPlan) -> bool {
         let owners = BTreeMap::from_iter(other.values.iter().map(|(owner, value)| (value, owner)));
         contract.causes[self.cause].sample != contract.causes[other.cause].sample
-            && (&self.output, &self.field, self.word) == (&other.output, &other.field, other.word)
+            && (&self.output, &self.field, self.word, &self.pattern)
+                == (&other.output, &other.field, other.word, &other.pattern)
             && self
                 .values
                 .iter()
