@@ -256,8 +256,8 @@ pub(super) fn has_ids(run: &SerialRun, name: &str) -> bool {
     })
 }
 
-/// True if an output has no id of a record, but the name of each input topic and the last offset of each partition, and if
-/// nothing but offsets and times changes in it.
+/// True if an output has no id of a record, but the last offset of each partition, and if nothing but offsets and times
+/// changes in it. A count of records may look the same.
 pub(super) fn has_only_offsets(run: &SerialRun, name: &str) -> bool {
     let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for field in run.ledger.writes_to(name).flat_map(|write| &write.output.content.fields) {
@@ -271,8 +271,6 @@ pub(super) fn has_only_offsets(run: &SerialRun, name: &str) -> bool {
         BTreeSet::from_iter(parts.filter_map(|word| word.parse::<i64>().ok()))
     };
     let changing = Vec::from_iter(values.values().filter(|texts| texts.len() > 1).map(numbers));
-    let texts = values.iter().flat_map(|(field, texts)| texts.iter().chain([field]));
-    let texts = Vec::from_iter(texts.chain([&name]));
     let receipts = run.ledger.inputs.iter().flat_map(|input| &input.receipts);
     let ends = receipts.map(|receipt| (&receipt.delivery.partition, receipt.delivery.offset.0));
     let ends = IndexMap::<_, _>::from_iter(ends);
@@ -281,9 +279,8 @@ pub(super) fn has_only_offsets(run: &SerialRun, name: &str) -> bool {
         && !has_ids(run, name)
         && changing.len() <= ends.len()
         && changing.iter().all(|numbers| numbers.last().is_some_and(|most| *most <= highest))
-        && ends.iter().all(|(partition, last)| {
+        && ends.values().all(|last| {
             changing.iter().any(|numbers| numbers.contains(last) || numbers.contains(&(last + 1)))
-                && texts.iter().any(|text| text.contains(partition.topic.as_str()))
         })
 }
 

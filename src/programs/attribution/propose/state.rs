@@ -59,7 +59,10 @@ impl<'r, 'f> State<'r, 'f> {
         let run = &self.runs[0];
         // Without a restart, so that a file which only marks a start costs no run.
         let is_quiet = || self.is_quiet(name) && run.read_back.contains(name);
-        (has_only_offsets(run, name) || is_quiet()) && self.is_read_back(name)
+        match has_only_offsets(run, name) {
+            true => self.is_read_back(name) && !self.may_hold_work(name),
+            false => is_quiet() && self.is_read_back(name),
+        }
     }
 
     /// True if an output that cannot be compared is state. `contract` has the causes of those that can.
