@@ -340,7 +340,7 @@ pub enum Untested<'n> {
     Order(&'n str),
     /// The sends to this output that a serial run aborts, and may or may not have retried.
     Aborted(&'n str),
-    /// The partitions of this output to which one record causes equal sends.
+    /// The partitions of this output to which a key goes, or to which one record causes equal sends.
     Partitions(&'n str),
     /// The choice between this output and its mirrors.
     Mirrors(&'n str),

@@ -7,7 +7,7 @@ use std::{
 };
 
 use retrial_history::{Change, Deviation, EventId, Medium, OutputSetup, Question, Standing};
-use retrial_plan::{Alternative, ContractPlan, Untested};
+use retrial_plan::{Action, Alternative, ContractPlan, Untested};
 
 use crate::{
     judge::{
@@ -68,6 +68,7 @@ impl<'q> Questions<'q> {
         all.into_iter()
             .chain(of_inputs)
             .chain(self.of_broadcasts())
+            .chain(self.of_moved_keys())
             .chain(self.of_serial_run())
             .chain(late)
             .collect()
@@ -190,8 +191,17 @@ impl<'q> Questions<'q> {
                 continue;
             };
             let counts = || destination.effects(&class).map(|effect| self.count(work, effect));
-            let missing =
-                counts().any(|count| count == 0).then_some((Deviation::Shortfall, "never reached"));
+            let has_other = || {
+                let mut items =
+                    self.judge.ledger.writes_to(&destination.name).flat_map(|own| &own.unmatched);
+                items.any(|item| item.named.contains(&work))
+            };
+            let missing = counts().any(|count| count == 0).then(|| {
+                (
+                    Deviation::Shortfall,
+                    if has_other() { "lacks its usual content at" } else { "never reached" },
+                )
+            });
             let repeated =
                 counts().any(|count| count > 1).then_some((Deviation::Excess, "was repeated at"));
             for (about, verb) in missing.into_iter().chain(repeated) {
@@ -298,6 +308,27 @@ impl<'q> Questions<'q> {
             }));
         }
         all
+    }
+
+    /// Kafka keeps the order of a key only within one partition, and compacts it only there. Added partitions rightly move keys.
+    fn of_moved_keys(&self) -> Vec<Asked> {
+        let Judge { spec, ledger, plan } = self.judge;
+        let are_fixed =
+            !plan.steps.iter().any(|step| matches!(step.action, Action::AddPartitions { .. }));
+        let keyed = spec.required().filter(|own| are_fixed && !own.partitions.is_empty());
+        let all = keyed.filter_map(|destination| {
+            let (name, mut usual) = (&destination.name, destination.partitions.clone());
+            let mut sends = ledger.writes_to(name).filter(|write| write.copies(self.logs) > 0);
+            sends.find_map(|write| {
+                let (key, actual) = write.key_and_partition()?;
+                let usual = Some(*usual.entry(key).or_insert(actual)).filter(|own| *own != actual)?;
+                let content = &write.output.content;
+                let what = format!("`{content}` went to partition {actual} of {name}, and its key usually goes to {usual}");
+                let question = self.unless_waived(destination, Untested::Partitions(name), what, "any will do")?;
+                Some((Some(write.event), question))
+            })
+        });
+        all.collect()
     }
 
     /// Asks about the outputs that cannot be compared, and those that the serial run itself may have lost.

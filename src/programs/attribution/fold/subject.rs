@@ -214,6 +214,7 @@ impl Subject {
         let matched = Match { work, effect, receipt: input.receipt(&by, Some(effect)) };
         tracing::debug!(work, input = ?input.origin, effect, "attributed");
         write.matches.push(matched);
+        self.ledger.working.insert(by.clone());
         matched.receipt.inspect(|receipt| _ = input.receipts[*receipt].effects.insert(effect));
         *input.counts.entry(effect).or_default() += 1;
         if is_asked {

@@ -18,7 +18,7 @@ use crate::judge::{
     items::Item,
     ledger::{Input, Write},
     spec::Destination,
-    template::{Known, differences, instantiate, is_null, read, read_value},
+    template::{Known, differences, has_placeholder, instantiate, is_null, read, read_value},
     variations::Variations,
 };
 
@@ -116,7 +116,7 @@ impl Judge<'_> {
                 let causes = self.caused_by(&similar, destination, work);
                 let is_varied = |item: &Item| {
                     similar.first().is_some_and(|usual| {
-                        self.is_usual_but_varied(&causes, item, [*usual, work])
+                        self.is_usual_but_varied((destination, &causes), item, [*usual, work])
                     })
                 };
                 own.all(|item| {
@@ -158,7 +158,7 @@ impl Judge<'_> {
     /// No serial run shows what the program should compute from that value, so nothing else may differ.
     fn is_usual_but_varied(
         &self,
-        causes: &[&CausedOutput],
+        (destination, causes): (&Destination, &[&CausedOutput]),
         item: &Item,
         [usual, work]: [InputIndex; 2],
     ) -> bool {
@@ -169,7 +169,14 @@ impl Judge<'_> {
             return false;
         }
         let variations = Variations::between(&inputs[usual], &inputs[work]);
+        let sample = self.class(work).sample(self.plan);
         causes.iter().any(|cause| {
+            let is_outdated = |name: &String| {
+                let place = (sample.clone(), destination.name.clone(), name.clone());
+                let sources = self.spec.sources.get().and_then(|all| all.get(&place));
+                cause.content.get(name).is_some_and(|pattern| !has_placeholder(pattern))
+                    && sources.is_some_and(|paths| variations.include(paths))
+            };
             let expected = instantiate(&cause.content, inputs[work].slots());
             let different = differences(&item.fields, &expected);
             item.fields.keys().chain(expected.keys()).all(|name| {
@@ -179,7 +186,9 @@ impl Judge<'_> {
                         variations.explain(name, expected, actual)
                             || actual.is_some_and(|text| quotes(text, &inputs[work].content))
                     }
-                    false => actual.is_none_or(|actual| !variations.is_stale(name, actual)),
+                    false => actual.is_none_or(|actual| {
+                        !variations.is_stale(name, actual) && !is_outdated(name)
+                    }),
                 }
             })
         })

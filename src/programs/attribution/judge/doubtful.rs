@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use retrial_history::Field;
 use retrial_plan::{Untested, longest_match};
 
-use crate::judge::{Judge, ledger::Write, order, unexpected::Remains};
+use crate::judge::{Judge, ids::Time, ledger::Write, order, unexpected::Remains};
 
 /// Why a write is unexpected unless its owner has intended it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,12 +48,31 @@ impl Doubt {
 
 /// True if a write to the program's state has the id of a record, where the serial run has none. That may be a refund beside the
 /// checkpoints, or a list of failed records in one.
-fn is_work_among_state(Judge { spec, ledger, .. }: &Judge<'_>, write: &Write) -> bool {
+fn is_work_among_state(judge @ Judge { spec, ledger, .. }: &Judge<'_>, write: &Write) -> bool {
     let (contract, name) = (&spec.setup.contract, &*write.output.destination);
+    let has_id =
+        || !spec.queues.contains(name) && !ledger.named_in(&write.output.content).is_empty();
     contract.state_pattern(name).is_some()
         && longest_match(&contract.waive, name).is_none()
-        && !spec.queues.contains(name)
-        && !ledger.named_in(&write.output.content).is_empty()
+        && (has_id() || is_later_work(judge, write))
+}
+
+/// True if a write goes where the serial run writes only at its start, and has a number or a value of a record that no start has
+/// written. The masks there are for what differs between starts, and not for a total that only failures add to.
+fn is_later_work(Judge { spec, ledger, .. }: &Judge<'_>, write: &Write) -> bool {
+    let name = &write.output.destination;
+    let is_data = |Field { value, is_incidental, .. }: &&Field| {
+        let is_number = value.parse::<f64>().is_ok() && Time::of(value).is_none();
+        !is_incidental && (is_number || ledger.inputs.iter().any(|input| input.has_value(value)))
+    };
+    let is_new = |field: &Field| {
+        let mut earlier = ledger.writes_to(name).filter(|other| other.is_at_start);
+        earlier.all(|other| !other.output.content.fields.contains(field))
+    };
+    spec.of_start.contains(name)
+        && !write.is_at_start
+        && write.with_items().is_some()
+        && write.output.content.fields.iter().filter(is_data).any(is_new)
 }
 
 /// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.
@@ -60,7 +80,11 @@ pub(crate) fn doubtful<'r>(
     remains: &Remains<'r>,
     reads: impl Fn(&str) -> bool,
 ) -> Vec<(&'r Write, Doubt)> {
+    let writes = remains.judge.ledger.writes.iter().filter(|write| write.copies(remains.logs) > 0);
+    let later =
+        writes.filter(|write| !remains.is_delegated(write) && is_later_work(remains.judge, write));
     let kinds = [
+        (later.collect(), Doubt::Further),
         (remains.further(reads), Doubt::Further),
         (remains.of_bad_records(), Doubt::OfBadRecord),
         (order::after_alternative(remains), Doubt::AfterAlternative),

@@ -198,6 +198,8 @@ pub(crate) struct Write {
     has_been_set: bool,
     /// True if its round has had a malformed or rejected input, whose outputs need have no id.
     pub follows_bad_record: bool,
+    /// True unless its machine has worked on an input since it started.
+    pub is_at_start: bool,
     pub matches: Vec<Match>,
     pub assumptions: Vec<Assumption>,
     /// Its items that count for no input.
@@ -208,6 +210,12 @@ impl Write {
     /// Returns how often it exists.
     pub fn copies(&self, logs: &FinalLogs) -> usize {
         self.output.record.as_ref().map_or(1, |record| logs.copies(record))
+    }
+
+    /// Returns those of a record that has both.
+    pub fn key_and_partition(&self) -> Option<(Arc<str>, i32)> {
+        let partition = self.partition?;
+        Some((identity(&self.output.content, &[])?, partition))
     }
 
     /// True if it removes an entry that no write has set. The removal itself is then what remains, and a later one does not
@@ -317,6 +325,8 @@ pub(crate) struct Ledger {
     /// See [`Write::follows_bad_record`].
     pub has_bad_record: bool,
     pub beginnings: Beginnings,
+    /// The machines that have worked on an input since they started.
+    pub working: BTreeSet<NodeName>,
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
     /// See [`ContractPlan::merged`].
@@ -398,6 +408,7 @@ impl Ledger {
     }
 
     pub fn add_receipt(&mut self, work: InputIndex, machine: &NodeName, delivery: &Delivery) {
+        self.working.insert(machine.clone());
         // A pattern may leave out the topic, or the partition too: see [`Field::PLACE`].
         let place = format!("{}@{}", delivery.partition, delivery.offset);
         for start in [Some(0), place.rfind('-'), place.rfind('@')].into_iter().flatten() {
@@ -418,6 +429,7 @@ impl Ledger {
     }
 
     pub fn on_restart(&mut self, machine: &NodeName) {
+        self.working.remove(machine);
         let all = self.inputs.iter_mut().flat_map(|input| &mut input.receipts);
         all.for_each(|receipt| receipt.is_open &= receipt.machine != *machine);
     }
@@ -452,6 +464,7 @@ impl Ledger {
             next: None,
             has_been_set: false,
             follows_bad_record: self.has_bad_record,
+            is_at_start: !self.working.contains(&output.by),
             matches: Vec::new(),
             assumptions: Vec::new(),
             unmatched: Vec::new(),

@@ -29,10 +29,11 @@
 //! | `outcomes` | the sets of those, and of alternatives, that complete a record |
 //! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
 //! | `times` | checks that a time has its distance from the clock |
+//! | `kept` | checks that an entry keeps the time or the id that it has got first |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
 //! | `shares` | finds the work in a total that followed a record's alternative or rejection |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
-//! | `variations` | how an output may follow the fields of an unusual record |
+//! | `variations`, `sources` | how an output may follow the fields of an unusual record, and which of those it is computed from |
 //! | `doubtful` | those of them that only their owner can decide |
 
 pub mod alternatives;
@@ -42,6 +43,7 @@ pub mod doubtful;
 pub mod ids;
 pub mod intermediate;
 pub mod items;
+pub mod kept;
 pub mod ledger;
 pub mod order;
 mod outcomes;
@@ -49,6 +51,7 @@ pub mod repeats;
 pub mod retries;
 pub mod serial;
 pub mod shares;
+mod sources;
 pub mod spec;
 pub mod template;
 pub mod texts;

@@ -403,6 +403,15 @@ impl SerialRun {
         all.collect()
     }
 
+    /// Returns the partition of each key that is sent to a destination; none if one has several.
+    pub(crate) fn partitions(&self, name: &str) -> BTreeMap<Arc<str>, i32> {
+        let mut all = BTreeMap::new();
+        let mut sends = self.ledger.writes_to(name).filter_map(Write::key_and_partition);
+        let is_keyed =
+            sends.all(|(key, partition)| *all.entry(key).or_insert(partition) == partition);
+        if is_keyed { all } else { BTreeMap::new() }
+    }
+
     /// Returns the inputs that a write is for: those that it names, or else the one that was being processed.
     pub(crate) fn causes(&self, write: &Write) -> BTreeSet<InputIndex> {
         let named = self.ledger.named_in(&write.output.content);

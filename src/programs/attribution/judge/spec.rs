@@ -6,7 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
 use indexmap::IndexMap;
@@ -22,8 +22,10 @@ use crate::judge::{
     declared::Declared,
     ids::{Ids, InputIndex, Time, TimeFormat, is_time},
     items::{Item, Layout, is_masked},
+    kept,
     ledger::{DELETED, Write},
     serial::{Class, Observed, SerialRun, topic_of},
+    sources::Sources,
     template::{self, Fields, Known, MASKED, Template, contrast, differences, quoted},
 };
 
@@ -49,6 +51,10 @@ pub struct Spec {
     pub(crate) reads: BTreeSet<Arc<str>>,
     /// The state in which the serial run has the id of a record.
     pub(crate) queues: BTreeSet<Arc<str>>,
+    /// The outputs that it writes only before its first input, and that are state or are listed in [`ContractPlan::at_start`].
+    pub(crate) of_start: BTreeSet<Arc<str>>,
+    /// Only trials with unusual records need them.
+    pub(crate) sources: OnceLock<Sources>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
     /// The indices of those whose outputs all go to required destinations.
@@ -102,6 +108,10 @@ pub(crate) struct Destination {
     pub unproven_retry: Option<Arc<Output>>,
     /// See [`SerialRun::broadcasts`].
     pub broadcasts: BTreeMap<Class, BTreeSet<i32>>,
+    /// See [`SerialRun::partitions`].
+    pub partitions: BTreeMap<Arc<str>, i32>,
+    /// See [`kept::fields`].
+    pub kept: BTreeSet<String>,
     /// See [`Destination::is_mostly_unchanged`].
     is_unchanged: bool,
 }
@@ -190,6 +200,12 @@ impl Spec {
                 && !run.ledger.named_in(&output.content).is_empty()
         });
         spec.queues = state.map(|output| output.destination.clone()).collect();
+        let of_start = run.destinations().into_iter().filter(|name| {
+            let ContractPlan { at_start, .. } = &setup.contract;
+            (setup.contract.state_pattern(name).is_some() || at_start.contains_key(&***name))
+                && run.ledger.writes_to(name).all(|write| write.during.is_none())
+        });
+        spec.of_start = of_start.cloned().collect();
         let mut differences = gone(&setup.contract, run);
         for output in run.destinations() {
             let standing = match Destination::new(output, &setup.contract, run) {
@@ -704,6 +720,8 @@ impl Destination {
         self.gaps = gaps(run, &by_work, ids);
         self.unproven_retry = run.unproven_retry(&self.name);
         self.broadcasts = run.broadcasts(&self.name, plan);
+        self.partitions = run.partitions(&self.name);
+        self.kept = kept::fields(self, &run.ledger);
         let gone = self.templates.iter().enumerate().filter_map(|(index, cause)| {
             let has_sample =
                 cause.sample.as_ref().is_none_or(|sample| run.samples.contains(sample));

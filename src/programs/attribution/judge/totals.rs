@@ -19,6 +19,7 @@ use crate::{
         doubtful::Doubt,
         ids::InputIndex,
         items::{Item, columns, payload, without_indices},
+        kept,
         ledger::{DELETED, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
@@ -85,7 +86,7 @@ impl Finding {
 }
 
 /// The values of one entry of a trial, each with its write.
-type Versions<'w> = Vec<(&'w Write, Option<&'w Fields>)>;
+pub(super) type Versions<'w> = Vec<(&'w Write, Option<&'w Fields>)>;
 
 /// The entries of the serial run, as far as their records were sent, each with that of a trial.
 type Pairs<'e, 'w> = Vec<(&'e [Version], Versions<'w>)>;
@@ -128,6 +129,7 @@ impl<'t> Totals<'t> {
                 .for_each(|own| own.unless = Some(Excuse::Rejection(Arc::clone(by))));
             findings.extend(lenient);
         }
+        findings.extend(kept::check(self));
         if destination.asked.is_some()
             || Doubt::OfBadRecord.is_waived(self.judge, &destination.name)
         {

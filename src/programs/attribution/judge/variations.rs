@@ -14,6 +14,7 @@ const ABSENT: [&str; 9] = ["", "null", "None", "nil", "<nil>", "undefined", "0",
 
 /// One field of both records. A value is `None` if it is absent or null.
 struct Pair {
+    path: String,
     /// See [`last_name`].
     name: String,
     usual: Option<String>,
@@ -38,6 +39,7 @@ impl Variations {
         });
         let paths = BTreeSet::from_iter(usual.keys().chain(unusual.keys()));
         let pairs = paths.into_iter().map(|path| Pair {
+            path: path.clone(),
             name: last_name(path),
             usual: usual.get(path).cloned(),
             unusual: unusual.get(path).cloned(),
@@ -45,8 +47,12 @@ impl Variations {
         let (equal, varied): (Vec<_>, Vec<_>) = pairs.partition(|pair| pair.usual == pair.unusual);
         let [usual_key, own_key] = keys;
         let id = varied.iter().find(|pair| pair.usual.is_some() && pair.usual == usual_key);
-        let key =
-            id.map(|id| Pair { name: String::new(), usual: id.unusual.clone(), unusual: own_key });
+        let key = id.map(|id| Pair {
+            path: String::new(),
+            name: String::new(),
+            usual: id.unusual.clone(),
+            unusual: own_key,
+        });
         Variations { varied, equal, key }
     }
 
@@ -58,6 +64,14 @@ impl Variations {
         let is_of_other = self.equal.iter().any(is_named) && !self.varied.iter().any(is_named);
         !is_of_other
             && self.varied.iter().chain(&self.key).any(|pair| pair.gives(&name, expected, actual))
+    }
+
+    /// True if one of these fields has changed. A usual zero or `false` that is now absent has not.
+    pub fn include(&self, paths: &BTreeSet<String>) -> bool {
+        self.varied.iter().any(|Pair { path, usual, unusual, .. }| {
+            let is_zero = usual.as_deref().is_some_and(|usual| ABSENT.contains(&usual));
+            paths.contains(path) && !(is_zero && unusual.is_none())
+        })
     }
 
     /// True if a field of an output still has a value that the record no longer has, as when it is left from the record before.

@@ -220,6 +220,13 @@ fn propose_split(
         if may_be_state {
             state.review_masks(&mut contract, output);
         }
+        let [first, second] = runs.each_ref().map(|run| run.partitions(output));
+        if first.iter().any(|(key, own)| {
+            second.is_empty() || second.get(key).is_some_and(|other| other != own)
+        }) {
+            let why = "a key has no fixed partition even without faults";
+            contract.waive.entry(Untested::Partitions(output).to_string()).or_insert(why.into());
+        }
         if is_printed {
             contract
                 .waive

@@ -128,7 +128,7 @@ proptest! {
         let further = write(other.unwrap_or(sink), wrong.unwrap_or("error=cannot~parse~malformed"), 4);
         let program = |record, _| write(sink, RIGHT, record);
         let verdict = judge_with("", program, ALL, &format!("4 malformed; {further}"));
-        let is_permitted = other.is_none_or(|other| other.starts_with("topic") || other.starts_with("DELETE"));
+        let is_permitted = other.is_none_or(|other| other.starts_with("topic"));
         prop_assert_eq!(passes(&verdict), wrong.is_none() && is_permitted, "{}", verdict);
     }
 
@@ -404,13 +404,70 @@ fn a_rejection_excuses_a_share_of_another_total_only_with_a_line_for_it() {
 
 #[test]
 fn a_rejection_permits_only_the_outputs_before_it() {
-    let program = |record, _| write("POST", RIGHT, record) + &write("ship", "id=order-#", record);
-    let mut writes = [write("POST/rejects", RIGHT, 3), write("ship", "id=order-#", 3)];
-    for is_asked in [true, false] {
-        let verdict =
-            judge_with(REJECTS, program, &ALL[..3], &format!("3; fault; {}", writes.concat()));
-        assert_eq!(verdict.contains("further writes to ship after"), is_asked, "{verdict}");
-        writes.reverse();
+    for sink in ["ship", "cache/#"] {
+        let program = |record, _| write("POST", RIGHT, record) + &write(sink, "id=order-#", record);
+        let mut writes = [write("POST/rejects", RIGHT, 3), write(sink, "id=order-#", 3)];
+        for is_asked in [true, false] {
+            let verdict =
+                judge_with(REJECTS, program, &ALL[..3], &format!("3; fault; {}", writes.concat()));
+            assert_eq!(verdict.contains("after an alternative"), is_asked, "{sink}: {verdict}");
+            writes.reverse();
+        }
+    }
+}
+
+#[test]
+fn only_a_tombstone_may_remove_an_entry_and_no_bad_record_may_get_one_that_expires() {
+    let program = |record, _| {
+        write("table/#", RIGHT, record) + &write("cache/#", "id=order-# pass=gold", record)
+    };
+    for (rest, expected) in [
+        ("4 tombstone; DELETE/4 path=/orders/key-49999", true),
+        ("4 malformed; DELETE/4 path=/orders/key-49999", false),
+        ("4 unusual; DELETE/4 path=/orders/order-4", false),
+        ("4 malformed; cache/4 id=key-49999 pass=gold", false),
+        ("4 unusual; cache/4 id=order-4 pass=gold", true),
+    ] {
+        let verdict = judge_with("", program, ALL, rest);
+        assert_eq!(passes(&verdict), expected, "{rest}: {verdict}");
+    }
+}
+
+#[test]
+fn an_unusual_record_may_not_get_the_usual_result_of_a_field_that_it_lacks() {
+    let plan = plan("");
+    let charge = |record, price| format!("POST id=order-{record} price={price} version=2;");
+    for (price_of_other_sku, is_asked) in [(40, true), (30, false)] {
+        let program = |record, _| charge(record, 30);
+        let spec = spec(&proposal(&plan, program).contract, program);
+        let varied = format!(
+            "{} 2 varied value.sku=desk; {} {}",
+            steps(program, &[0], 0),
+            charge(2, price_of_other_sku),
+            steps(program, &[3], 0)
+        );
+        let varied = Recording::of(&history(&plan, &varied), &plan, |_| None);
+        spec.learn_sources(&plan, || SerialRun::of(&varied, &plan, "billing"));
+        let spec = Arc::new(spec);
+        for (fields, lacks_sku) in [("", true), ("value.sku=lamp value.note=new", false)] {
+            let rest = format!("{} 4 unusual {fields}; {}", steps(program, ALL, 0), charge(4, 30));
+            let events = fold(&plan, Some(&spec), &rest);
+            let has_question = events.iter().any(|event| matches!(event, ProgramEvent::Asked(_)));
+            assert_eq!(has_question, is_asked && lacks_sku, "{price_of_other_sku}, {fields}");
+        }
+    }
+}
+
+#[test]
+fn a_key_stays_in_its_partition_if_it_has_one_without_faults() {
+    let send = |record: u64, partition| {
+        format!("topic~bills key=key-{} id=order-{record}>{partition}", record % 2)
+    };
+    for (is_keyed, partition, is_right) in [(true, 1, true), (true, 0, false), (false, 0, true)] {
+        let program =
+            |record, now: u64| send(record, if is_keyed { record % 2 } else { now / 100 });
+        let verdict = judge_with("", program, &ALL[..3], &format!("3; {}", send(3, partition)));
+        assert_eq!(verdict.is_empty(), is_right, "{is_keyed}, {partition}: {verdict}");
     }
 }
 
@@ -487,6 +544,14 @@ fn a_write_at_the_start_excuses_only_its_like() {
         String::from_iter(('a'..='z').map(|name| format!("POST command=create name={name};")));
     assert!(!with_start(&many, "POST command=create name=q").1);
     assert!(with_start(&many, "POST command=drop name=q").1);
+}
+
+#[test]
+fn an_entry_of_the_start_excuses_no_total_that_only_failures_add_to() {
+    let start = "debts/0 name=owed total=0";
+    assert!(!with_start(start, start).1);
+    assert!(with_start(start, "debts/0 name=owed total=25").1);
+    assert!(!with_start(start, "@2; debts/0 name=owed total=1").1);
 }
 
 #[test]

@@ -27,6 +27,7 @@ pub(super) struct Recorded {
     metadata: EqualOutputs,
     #[serde(default)]
     positions: EqualOutputs,
+    varied: Option<Recording>,
     /// The last two of those runs are added to them.
     pub trials: Vec<Trial>,
     #[serde(skip)]
@@ -125,7 +126,11 @@ impl Recorded {
                 positions: &|| &self.positions,
             };
             let proposal = propose(plan, name, planted, &mut runs, &further);
-            (name.clone(), Arc::new(proposal.into_spec(plan, name, &mut runs[0])))
+            let spec = proposal.into_spec(plan, name, &mut runs[0]);
+            self.varied
+                .iter()
+                .for_each(|run| spec.learn_sources(plan, || SerialRun::of(run, plan, name)));
+            (name.clone(), Arc::new(spec))
         });
         self.specs = all.collect();
         for (variant, run) in ["second run", "backlog"].into_iter().zip(&self.runs[1..]) {

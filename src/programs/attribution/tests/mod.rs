@@ -154,7 +154,7 @@ fn history(plan: &Plan, steps: &str) -> History {
     history
 }
 
-/// Returns a record of this kind. An unusual one has these fields in place of its `sku`.
+/// Returns a record of this kind. An unusual or a varied one has these fields in place of its `sku`.
 fn record_content(number: u64, kind: &str, fields: &str) -> Content {
     let (key, ids) =
         (format!("key=key-{number}9999"), format!("value.id=order-{number} value.n={number}"));
@@ -162,6 +162,7 @@ fn record_content(number: u64, kind: &str, fields: &str) -> Content {
         "malformed" => content(&format!("{key} value.id=malformed")),
         "tombstone" => content(&key),
         "unusual" => content(&format!("{key} {ids} {fields}")),
+        "varied" => content(&format!("key=key-{} {ids} {fields}", number % 2)),
         "keyless" => content(&format!("{ids} value.sku=lamp")),
         _ => order(number),
     }

@@ -126,7 +126,7 @@ proptest! {
         format in select(&FORMATS[..]),
         ahead in select(&[0, 90, 1_800, -90 * 86_400, 30 * 86_400, 3_650 * 86_400][..]),
         error in select(&[0, -900, -5, 5, 1_800, 86_400][..]),
-        output in select(&["POST id=order-#", "table/# id=order-#", "table/0 name=licence", "topic~bills/# key=key-#"][..]),
+        output in select(&["POST id=order-#", "table/# id=order-#", "table/0 name=licence", "topic~bills/# key=key-#", "POST id=order-#; cache/# id=order-#"][..]),
     ) {
         let write = |number: u64, now, ahead| {
             format!("{} until={}", output.replace('#', &number.to_string()), time(format, now, ahead))
@@ -135,6 +135,72 @@ proptest! {
         prop_assert!(proposal(&plan(""), program).contract.untested.is_empty());
         let verdict = judge_with("", program, &[0, 1, 2], &format!("3; {}", write(3, 400, ahead + error)));
         prop_assert_eq!(verdict.is_empty(), error == 0, "{}", verdict);
+    }
+}
+
+#[test]
+fn a_mask_hides_only_the_part_of_a_word_that_varies() {
+    let varying: [fn(u64, u64) -> String; 3] = [
+        |_, now| time("%s", now, 0),
+        |number, now| format!("{:x}", (now * 1_000 + number).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
+        |_, now| (now / 100).to_string(),
+    ];
+    for (usual, wrong) in [
+        ("shipped:*", "failed:*"),
+        ("*:shipped", "*:failed"),
+        ("order-#:shipped:*", "order-#:failed:*"),
+        ("paid:lamp:*", "paid:desk:*"),
+        ("live_*.pdf", "test_*.pdf"),
+    ] {
+        for varying in varying {
+            let write = |word: &str, number: u64, now| {
+                let word =
+                    word.replace('#', &number.to_string()).replace('*', &varying(number, now));
+                format!("POST id=order-{number} state={word};")
+            };
+            let verdict = |words: &[&str]| {
+                let writes = String::from_iter(words.iter().map(|word| write(word, 3, 400)));
+                judge_with(
+                    "",
+                    |number, now| write(usual, number, now),
+                    &[0, 1, 2],
+                    &format!("3; {writes}"),
+                )
+            };
+            assert_eq!(verdict(&[usual]), "", "{usual}");
+            assert_eq!(verdict(&[wrong]), "lost 3", "{wrong}");
+            assert_eq!(verdict(&[usual, wrong]), "Unexpected", "{wrong}");
+        }
+    }
+}
+
+#[test]
+fn a_time_hides_no_number_in_its_word() {
+    let program = |number: u64, now| {
+        format!("POST id=order-{number} state={}:{}", 7 * number, time("%s", now, 0))
+    };
+    assert!(proposal(&plan(""), program).contract.untested.contains_key("state in POST"));
+}
+
+#[test]
+fn a_later_record_may_not_replace_a_time_or_an_id_that_its_entry_usually_keeps() {
+    let values: [fn(u64, u64) -> String; 2] = [
+        |_, now| time("%s", now, 0),
+        |key, now| format!("{:x}", (now / 100 * 10 + key).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
+    ];
+    for (value, other) in values.into_iter().zip([time("%s", 400, 9), values[1](7, 400)]) {
+        let write = |number: u64, since: &str| {
+            format!("table/{0} account=key-{0} last=order-{number} since={since};", number % 2)
+        };
+        let program = |number, now| write(number, &value(number % 2, now)) + "wait 0";
+        for (rest, is_right) in [
+            (format!("3; wait 9; {}", write(3, &value(1, 400))), true),
+            (format!("3; wait 9; {}", write(3, &other)), false),
+            (format!("wait 9; {} 3; {}", write(1, &other), write(3, &other)), true),
+        ] {
+            let verdict = judge_with("", program, &[0, 2, 1], &rest);
+            assert_eq!(verdict.contains("mask."), !is_right, "{rest}: {verdict}");
+        }
     }
 }
 
@@ -149,6 +215,7 @@ fn a_time_keeps_its_unit_its_zone_its_date_and_its_bucket() {
         ("%FT%T", "%T", 0, false),
         ("%FT%H:00:00", "%FT%H:00:00", 3_600, false),
         ("%FT%H:00:00", "%FT%T", -17, false),
+        ("%FT%H:00:00", "%FT%H:%M:00", -300, false),
     ] {
         let write = |number, format, now, ahead| {
             format!("POST id=order-{number} at={}", time(format, now, ahead))

@@ -42,16 +42,25 @@ fn save(kind: &str, content: impl FnOnce() -> Value) -> Option<String> {
     Some(name)
 }
 
-/// Saves the two serial runs and the backlog run of the groups and callers with these names.
+/// Saves the serial runs and the further runs of the groups and callers with these names.
 pub(super) fn save_serial<'t>(
     plan: &Plan,
     names: &[String],
-    runs: impl FnOnce() -> ([&'t Trial; 3], &'t Rerun, [&'t EqualOutputs; 2]),
+    runs: impl FnOnce() -> ([&'t Trial; 3], &'t Rerun, [&'t EqualOutputs; 2], Recording),
 ) -> Option<String> {
     save("serial", || {
-        let (runs, rerun, [metadata, positions]) = runs();
+        let (runs, rerun, [metadata, positions], varied) = runs();
         let runs = runs.map(|run| recording(&run.history, &run.plan));
-        json!({ "plan": plan.with_references(), "names": names, "planted": planted_ids(plan), "runs": runs, "rerun": rerun, "metadata": metadata, "positions": positions })
+        json!({
+            "plan": plan.with_references(),
+            "names": names,
+            "planted": planted_ids(plan),
+            "runs": runs,
+            "rerun": rerun,
+            "metadata": metadata,
+            "positions": positions,
+            "varied": varied,
+        })
     })
 }
 

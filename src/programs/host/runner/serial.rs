@@ -17,8 +17,8 @@ use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
 use retrial_plan::payloads::Generator;
 use retrial_plan::{
-    Action, ChaosFault, ConfigMap, ContractPlan, End, NodeRef, Plan, ProducerPlan, RunPlan, SeekTo,
-    ServicePlan, Span, SpanRange, Start, Step, Trigger, Victim,
+    Action, ChaosFault, ConfigMap, ContractPlan, End, Irregularity, NodeRef, Plan, ProducerPlan,
+    RunPlan, SeekTo, ServicePlan, Span, SpanRange, Start, Step, Trigger, Victim,
 };
 use retrial_processes::StartCaches;
 use retrial_schemas::Schemas;
@@ -85,7 +85,29 @@ pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
         return Learnt::default();
     }
     let key = (serial_plan(plan), groups);
-    LEARNT.get(&key, || learn(&key.0, &key.1, run))
+    let learnt = LEARNT.get(&key, || learn(&key.0, &key.1, run));
+    let is_unusual =
+        |step: &Step| matches!(step.action, Action::Send { with: Some(Irregularity::Unusual), .. });
+    if plan.steps.iter().any(is_unusual) {
+        let varied = LazyCell::new(|| vary_fields(&key.0, &learnt.caches, run));
+        for (name, spec) in &learnt.specs {
+            spec.learn_sources(&key.0, || SerialRun::of(&varied, &key.0, name));
+        }
+    }
+    learnt
+}
+
+/// Makes the run for [`Spec::learn_sources`].
+fn vary_fields(plan: &Plan, caches: &StartCaches, run: Runner) -> Recording {
+    let mut plan = plan.clone();
+    for producer in plan.producers.values_mut().filter(|producer| !producer.is_program()) {
+        producer.records = Generator::VARIED_RECORDS * producer.samples.len().max(1) as u64;
+    }
+    let is_slow = plan.contract.values().any(|contract| contract.slow);
+    let schedule =
+        Schedule { is_varied: true, ..schedule(&plan, false, PACES[usize::from(is_slow)]) };
+    let plan = Arc::new(with_one_member(&plan, false, &schedule));
+    observe(&run(&plan, 1, schedule, None, caches.clone()))
 }
 
 /// Returns the plan without all that a serial run does not depend on.
@@ -216,7 +238,12 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             all.insert(name.clone(), Arc::new(spec));
         }
         let file = corpus::save_serial(plan, names, || {
-            ([&first, &second, &backlog], &rerun, [&metadata, &positions])
+            (
+                [&first, &second, &backlog],
+                &rerun,
+                [&metadata, &positions],
+                vary_fields(plan, &caches, run),
+            )
         });
         Learnt { specs: all, caches: caches.clone(), irregular: inconclusive, file }
     };
@@ -246,7 +273,14 @@ fn schedule(plan: &Plan, is_second: bool, (silence, tail): (Duration, Duration))
         // Each part of the stories is a backlog of its own.
         order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());
     }
-    Schedule { order, delay, delayed: 0, silence, tail: tail + plan.output_delay() }
+    Schedule {
+        order,
+        delay,
+        delayed: 0,
+        silence,
+        tail: tail + plan.output_delay(),
+        is_varied: false,
+    }
 }
 
 /// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.

@@ -155,13 +155,29 @@ impl Generator {
     /// Returns the values that parse like that of this record and differ from it in one field, each with a phrase that says how.
     /// They have all ids of the record, and fit its schema.
     pub fn unusual_values(&self, number: u64, now: i64) -> Vec<(Vec<u8>, String)> {
-        let Some((template, encoder)) = &self.value else { return Vec::new() };
+        let Some(([text, next], encoder)) = self.with_next(number, now) else { return Vec::new() };
+        let all = unusual::variations(&text, &next).into_iter();
+        all.filter_map(|(text, how)| Some((encoder.encode(text).ok()?, how))).collect()
+    }
+
+    /// The number of records of each sample among which [`Self::varied_value`] varies each field once, and leaves the first and the
+    /// last record as they are.
+    pub const VARIED_RECORDS: u64 = unusual::MAX_FIELDS as u64 + 2;
+
+    /// Returns the value of a record with another ordinary value in one field, which is the next one for each record of its sample.
+    /// `None` if there is no such field, or if its schema does not allow that.
+    pub fn varied_value(&self, number: u64, now: i64) -> Option<Vec<u8>> {
+        let index = (number as usize / self.samples.len().max(1)).checked_sub(1)?;
+        let ([text, next], encoder) = self.with_next(number, now)?;
+        encoder.encode(unusual::neighbour(&text, &next, index)?).ok()
+    }
+
+    /// Returns the texts of the values of a record and of the next one from its sample, and their encoder.
+    fn with_next(&self, number: u64, now: i64) -> Option<([String; 2], &Encoder)> {
+        let (template, encoder) = self.value.as_ref()?;
         let render =
             |number| Values::new(&self.producer, number, now, &self.samples).render(template).ok();
-        let of_next_pass = number + self.samples.len().max(1) as u64;
-        let texts = render(number).zip(render(of_next_pass));
-        let all = texts.into_iter().flat_map(|(text, next)| unusual::variations(&text, &next));
-        all.filter_map(|(text, how)| Some((encoder.encode(text).ok()?, how))).collect()
+        Some(([render(number)?, render(number + self.samples.len().max(1) as u64)?], encoder))
     }
 }
 

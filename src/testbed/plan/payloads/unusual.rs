@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// The most fields of one value that are varied.
-const MAX_FIELDS: usize = 12;
+pub(super) const MAX_FIELDS: usize = 12;
 /// More than a `TEXT` column of MySQL or a term of Lucene holds.
 const LONG_TEXT: usize = 70_000;
 const UNKNOWN_FIELD: &str = "added_by_retrial";
@@ -17,26 +17,8 @@ pub(super) fn variations(text: &str, next: &str) -> Vec<(String, String)> {
         let all = extreme_texts(&format!("{text} "));
         return Vec::from(all.map(|(text, how)| (text, format!("has {how} in its value"))));
     };
-    let next: Value = serde_json::from_str(next).unwrap_or_default();
-    let mut fields = Vec::new();
-    collect_fields(&value, String::new(), &mut fields);
-    let (mut constants, ids): (Vec<_>, Vec<_>) =
-        fields.into_iter().partition(|field| value.pointer(field) == next.pointer(field));
-    // In an envelope, the fields beside an id are the payload.
-    let payload = ids.first().map_or("", |id| split(id).0);
-    constants.sort_by_key(|field| split(field).0 != payload);
-    constants.truncate(MAX_FIELDS);
-
-    let with = |field: &str, new: Option<Value>| {
-        let (mut changed, (parent, name)) = (value.clone(), split(field));
-        let object = changed.pointer_mut(parent).and_then(Value::as_object_mut);
-        let (object, name) = (object?, name.replace("~1", "/").replace("~0", "~"));
-        match new {
-            Some(new) => drop(object.insert(name, new)),
-            None => object.retain(|own, _| *own != name),
-        }
-        Some(changed.to_string())
-    };
+    let (constants, payload) = constants(&value, next);
+    let with = |field: &str, new| with(&value, field, new);
     let unknown = format!("{payload}/{UNKNOWN_FIELD}");
     let mut all =
         vec![(with(&unknown, Some(true.into())), format!("has the unknown field {unknown}"))];
@@ -61,6 +43,46 @@ pub(super) fn variations(text: &str, next: &str) -> Vec<(String, String)> {
         all.push((with(field, None), format!("lacks {field}")));
     }
     all.into_iter().filter_map(|(text, how)| Some((text?, how))).collect()
+}
+
+/// Returns the value with another ordinary value in one of the fields that [`variations`] changes; `None` if it has too few.
+pub(super) fn neighbour(text: &str, next: &str, index: usize) -> Option<String> {
+    let value = serde_json::from_str(text).ok()?;
+    let field = constants(&value, next).0.into_iter().nth(index)?;
+    let other = match value.pointer(&field)? {
+        Value::Bool(own) => (!own).into(),
+        Value::String(own) if own.parse::<f64>().is_ok() => format!("{own}1").into(),
+        Value::String(own) => format!("x{own}").into(),
+        Value::Number(own) if own.is_f64() => (own.as_f64()? + 1.25).into(),
+        own => own.as_i64()?.checked_add(1)?.into(),
+    };
+    with(&value, &field, Some(other))
+}
+
+/// Returns the pointers of the fields to vary, and that of the object with the ids.
+fn constants(value: &Value, next: &str) -> (Vec<String>, String) {
+    let next: Value = serde_json::from_str(next).unwrap_or_default();
+    let mut fields = Vec::new();
+    collect_fields(value, String::new(), &mut fields);
+    let (mut constants, ids): (Vec<_>, Vec<_>) =
+        fields.into_iter().partition(|field| value.pointer(field) == next.pointer(field));
+    // In an envelope, the fields beside an id are the payload.
+    let payload = ids.first().map_or("", |id| split(id).0);
+    constants.sort_by_key(|field| split(field).0 != payload);
+    constants.truncate(MAX_FIELDS);
+    (constants, payload.to_owned())
+}
+
+/// Returns the text of a value in which one field is replaced or removed.
+fn with(value: &Value, field: &str, new: Option<Value>) -> Option<String> {
+    let (mut changed, (parent, name)) = (value.clone(), split(field));
+    let object = changed.pointer_mut(parent).and_then(Value::as_object_mut);
+    let (object, name) = (object?, name.replace("~1", "/").replace("~0", "~"));
+    match new {
+        Some(new) => drop(object.insert(name, new)),
+        None => object.retain(|own, _| *own != name),
+    }
+    Some(changed.to_string())
 }
 
 fn extreme_texts(text: &str) -> [(String, &'static str); 2] {

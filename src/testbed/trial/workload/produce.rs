@@ -292,6 +292,8 @@ impl Run {
         let Generated { key, value, headers, timestamp } = generator
             .generate(number, now.0)
             .map_err(|invalid| ClientError::IllegalArgument(invalid.to_string()))?;
+        let is_varied = self.app.pacer.as_ref().is_some_and(|pacer| pacer.schedule.is_varied);
+        let value = is_varied.then(|| generator.varied_value(number, now.0)).flatten().or(value);
         let headers = headers.into_iter().map(|(name, value)| header(name, value));
         Ok(ProducerRecord {
             topic: topic.clone(),

@@ -30,6 +30,8 @@ pub struct Schedule {
     pub silence: Duration,
     /// How long the trial goes on after the last record, for outputs that wait for a timer.
     pub tail: Duration,
+    /// True if the records have their [varied values](retrial_plan::payloads::Generator::varied_value).
+    pub is_varied: bool,
 }
 
 impl Schedule {
@@ -43,7 +45,7 @@ impl Schedule {
 /// Tells each producer when to send which record.
 pub(crate) struct Pacer {
     plan: Arc<Plan>,
-    schedule: Schedule,
+    pub schedule: Schedule,
     progress: Arc<Progress>,
     /// The number of records that have had their turn.
     done: Lock<usize>,

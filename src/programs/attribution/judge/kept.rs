@@ -1,0 +1,64 @@
+//! Checks that an entry keeps the time or the generated id that it has got first, like the start of a trial period or an API key.
+//!
+//! Such a value is masked, so the final value of the entry does not show that it was replaced.
+
+use std::collections::BTreeSet;
+
+use retrial_history::{Change, Deviation};
+
+use crate::judge::{
+    ledger::{Ledger, Write},
+    spec::Destination,
+    template::is_null,
+    totals::{Finding, Totals},
+};
+
+/// Returns the fields with such a value that later records of a serial run leave as they are. A rounded time stays by chance.
+pub(crate) fn fields(destination: &Destination, ledger: &Ledger) -> BTreeSet<String> {
+    let contents = destination.templates.iter().filter(|_| destination.entries.is_some());
+    let masked = contents.flat_map(|cause| &cause.content).filter(|(_, pattern)| {
+        pattern.contains("{$") || (pattern.contains("{kept:") && !pattern.contains('~'))
+    });
+    let mut names = BTreeSet::from_iter(masked.map(|(name, _)| name.clone()));
+    names.retain(|name| {
+        let updates = ledger.writes_to(&destination.name).filter_map(|new| {
+            let old = &ledger.writes[new.previous?];
+            Some((value(old, name)? == value(new, name)?, old.during != new.during))
+        });
+        let updates = Vec::from_iter(updates);
+        updates.iter().all(|(is_kept, _)| *is_kept) && updates.iter().any(|(_, is_later)| *is_later)
+    });
+    names
+}
+
+fn value<'w>(write: &'w Write, name: &str) -> Option<&'w str> {
+    let field = write.output.content.fields.iter().find(|field| *field.name == *name)?;
+    (matches!(write.output.change, Change::Set(_)) && !is_null(&field.value))
+        .then_some(&field.value)
+}
+
+/// Describes a write that replaces such a value, unless it repeats the work of the record that sets it. That may be intended.
+pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
+    let Totals { judge, destination, .. } = *totals;
+    let entries = destination.entries.as_ref().filter(|_| !destination.kept.is_empty())?;
+    totals.pair(entries).0.into_iter().find_map(|(entry, found)| {
+        destination.kept.iter().find_map(|name| {
+            let (setter, first) = entry.iter().find(|(_, fields)| {
+                fields.as_ref().and_then(|fields| fields.get(name)).is_some_and(|own| !is_null(own))
+            })?;
+            let setter = &judge.ledger.inputs[judge.work(setter.as_ref()?)?];
+            found.windows(2).filter(|_| setter.receipts.len() < 2).find_map(|pair| {
+                let [(old, _), (new, fields)] = [pair[0], pair[1]];
+                let [before, after] = [value(old, name)?, value(new, name)?];
+                (before != after && fields != first.as_ref()).then(|| {
+                    let what = format!(
+                        "`{}` replaces the {name} {before}, which later records usually keep,",
+                        new.output.content
+                    );
+                    Finding::new(Some(Deviation::Unexpected), what, Some(new.event))
+                        .unless_masked(vec![name.clone()])
+                })
+            })
+        })
+    })
+}

@@ -1,0 +1,67 @@
+//! Finds the fields of a record from which the fields of its outputs are computed.
+//!
+//! All records of a sample have the same amount, so a serial run cannot tell a price from a constant. That matters for an unusual record:
+//! if it has no amount and is charged the usual price, that is left from the record before. So one run varies each field in turn.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use retrial_plan::Plan;
+
+use crate::judge::{
+    items::payload,
+    serial::{Class, SerialRun},
+    spec::Spec,
+    template::{Fields, differences},
+};
+
+/// By sample, destination and field, the fields of the record that change it.
+pub(crate) type Sources = BTreeMap<(String, Arc<str>, String), BTreeSet<String>>;
+
+impl Spec {
+    /// Takes the sources from a serial run, unless it has them. The first and the last record of each sample must be as usual, and each
+    /// other one must have another value in at most one field.
+    pub fn learn_sources(&self, plan: &Plan, run: impl FnOnce() -> SerialRun) {
+        self.sources.get_or_init(|| {
+            let mut all = Sources::new();
+            if self.destinations.is_empty() {
+                return all;
+            }
+            let mut run = run();
+            run.identify(plan, &self.setup.contract);
+            for destination in self.of_work() {
+                for output in run.observe(&destination.name, &destination.layout) {
+                    let (class, input) =
+                        (&run.classes[output.work], &run.ledger.inputs[output.work]);
+                    let (sample, varied) = (&run.samples[output.work], varied(&run, output.work));
+                    let changed = destination.difference(&output.item, Some((class, input)));
+                    for field in changed
+                        .into_keys()
+                        .filter(|_| matches!(class, Class::Generated(..) | Class::Extra(..)))
+                    {
+                        let place = (sample.clone(), destination.name.clone(), field);
+                        all.entry(place).or_default().extend(varied.clone());
+                    }
+                }
+            }
+            all
+        });
+    }
+}
+
+/// Returns the fields in which a record differs from all others of its sample, if those agree. That leaves out its ids.
+fn varied(run: &SerialRun, work: usize) -> Vec<String> {
+    let fields = |work: usize| -> Fields {
+        let leaves = payload(&run.ledger.inputs[work].content);
+        leaves.map(|leaf| (leaf.name.to_string(), leaf.value.to_string())).collect()
+    };
+    let same = (0..run.samples.len())
+        .filter(|other| *other != work && run.samples[*other] == run.samples[work]);
+    let (own, others) = (fields(work), Vec::from_iter(same.map(fields)));
+    let Some(first) = others.first() else { return Vec::new() };
+    let mut names = differences(&own, first);
+    names.retain(|name| others.iter().all(|other| other.get(*name) == first.get(*name)));
+    names.into_iter().cloned().collect()
+}
