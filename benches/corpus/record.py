@@ -49,6 +49,8 @@ def shape(shape, retrial):
 
 def service(file, retrial):
     install()
+    for packages in re.findall(r"^# Packages: (.+)", file.read_text(), re.M):
+        subprocess.run([WORK / "venv/bin/pip", "install", "--quiet", *packages.split()], check=True)
     records = file.with_suffix(".jsonl").name if file.with_suffix(".jsonl").exists() else "records.jsonl"
     faults = re.search(r"^# Faults: (\S+)", file.read_text(), re.M)
     with tempfile.TemporaryDirectory() as out:

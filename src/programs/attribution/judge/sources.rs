@@ -12,7 +12,7 @@ use retrial_plan::Plan;
 
 use crate::judge::{
     items::payload,
-    serial::{Class, SerialRun},
+    serial::SerialRun,
     spec::Spec,
     template::{Fields, differences},
 };
@@ -37,10 +37,7 @@ impl Spec {
                         (&run.classes[output.work], &run.ledger.inputs[output.work]);
                     let (sample, varied) = (&run.samples[output.work], varied(&run, output.work));
                     let changed = destination.difference(&output.item, Some((class, input)));
-                    for field in changed
-                        .into_keys()
-                        .filter(|_| matches!(class, Class::Generated(..) | Class::Extra(..)))
-                    {
+                    for field in changed.into_keys() {
                         let place = (sample.clone(), destination.name.clone(), field);
                         all.entry(place).or_default().extend(varied.clone());
                     }
