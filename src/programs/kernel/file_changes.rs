@@ -11,9 +11,9 @@ use retrial_trap::{Pid, Syscall};
 use syscalls::Sysno;
 
 use crate::{
-    FileChange, FileWrites,
+    FileCall, FileChange, FileWrites,
     abi::{arguments::Fd, file::Named, operands::PathCall},
-    calls::WRITES,
+    calls::{self, WRITES},
     descriptors::FIRST_VIRTUAL_FD,
     files::{self, is_unnamed},
     paths::Place,
@@ -50,6 +50,20 @@ impl Observation<'_> {
         }
         self.note_descriptor_call(process.id, name, call);
         self.supervisor.pass_through(call).map(|()| true)
+    }
+
+    /// Returns what a call of the current thread does, if it may change another file than the last.
+    pub fn next_change(&self, call: &Syscall) -> Option<FileCall> {
+        if calls::on_file(call.number) == Some(FileCall::BeforeWrite) {
+            let fd =
+                Some(Fd(call.arguments[0] as i32)).filter(|fd| self.paths().is_host_fd(*fd))?;
+            let path = self.observed_descriptor(self.tasks.process().id, fd)?;
+            return (Some(path) != self.changes.last).then_some(FileCall::Switching);
+        }
+        match PathCall::of(call)? {
+            PathCall::Open(_, flags) if flags & (libc::O_CREAT | libc::O_TRUNC) == 0 => None,
+            _ => Some(FileCall::Naming),
+        }
     }
 
     /// Must be called just before a call of the current thread passes through.
@@ -125,6 +139,7 @@ impl Observation<'_> {
         let Some(path) = self.observed_descriptor(process, fd) else { return };
         let Some((position, flags)) = files::offset_and_flags(process, fd) else { return };
         let appends = flags & libc::O_APPEND != 0;
+        self.changes.last = Some(path.clone());
         self.note(path, range(position, appends)).appends |= appends;
     }
 
@@ -164,6 +179,7 @@ impl Observation<'_> {
                 self.observed_descriptor(self.tasks.process().id, number)?
             }
         };
+        self.changes.last.take_if(|last| *last != path);
         if !self.changes.written.contains_key(&path) {
             self.show_files(|observer, files| {
                 observer.on_change(files, &path, FileChange::Imminent)

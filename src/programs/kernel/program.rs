@@ -162,6 +162,10 @@ pub enum FileCall {
     Syncing,
     /// It is about to read or set the attributes or locks of an open one.
     Control,
+    /// It is about to write to another one than the last. Its turn need not have ended.
+    Switching,
+    /// It is about to create, truncate, rename or remove one. Its turn need not have ended.
+    Naming,
 }
 
 /// Reads a program's files, unnoticed by the program.
@@ -172,7 +176,8 @@ pub trait FileObserver: Send + Sync {
     /// Something has happened to a file. The turn may not have ended, so this must not stop the machine.
     fn on_change(&self, files: &dyn Files, path: &Path, change: FileChange<'_>);
 
-    /// The thread with this virtual id has had its turn, or has written. No other has run since the last call.
+    /// The thread with this virtual id has had its turn, has written, or goes on to another file. No other has run since
+    /// the last call.
     fn on_turn(&self, files: &dyn Files, thread: i32, call: FileCall);
 }
 

@@ -55,6 +55,8 @@ pub(crate) struct Scheduler {
     /// `None` unless the observer traces the program.
     strace: Option<Strace>,
     calls: u64,
+    /// True if no other thread runs during the current turn.
+    runs_alone: bool,
     /// [`crate::Observer::runs_on_after_wake`].
     runs_on_after_wake: bool,
 }
@@ -80,6 +82,7 @@ impl Scheduler {
                 .traces()
                 .then(|| Strace::new(kernel.sandbox.clone(), kernel.reporter.observer.clone())),
             calls: 0,
+            runs_alone: false,
             runs_on_after_wake: kernel.reporter.observer.runs_on_after_wake(),
             kernel,
         }
@@ -163,6 +166,12 @@ impl Scheduler {
             let notification =
                 numbers::next_notification(&mut self.kernel.supervisor, &self.kernel.tasks)?;
             if let Some(Notification::Syscall(call)) = &notification
+                && self.stops_before(call)?
+            {
+                self.kernel.tasks.on_syscall(*call, self.kernel.clock.now)?;
+                continue;
+            }
+            if let Some(Notification::Syscall(call)) = &notification
                 && self.kernel.pass_transparently(call)?
             {
                 transparent_calls += 1;
@@ -192,6 +201,17 @@ impl Scheduler {
             self.read_clocks();
         }
         Ok(has_run)
+    }
+
+    /// Shows the files before a call that changes another one, since a turn may have many of those. Returns true if a step has
+    /// stopped the machine at what was shown, so that the call must not take effect.
+    fn stops_before(&mut self, call: &Syscall) -> io::Result<bool> {
+        let change =
+            self.runs_alone.then(|| self.kernel.observe_files(|it| it.next_change(call))?);
+        let Some(change) = change.flatten() else { return Ok(false) };
+        self.kernel.after_pass_through()?;
+        self.kernel.observe_files(|it| it.show_before(change));
+        Ok(!self.kernel.reporter.observer.is_alive())
     }
 
     /// Checks the limits on a turn that is taking long.
@@ -358,8 +378,8 @@ impl Scheduler {
         };
         kernel.supervisor.set_clock(kernel.clock_page());
         // After any other outcome two threads may run at once, and which of them calls first is not deterministic.
-        let runs_alone = matches!(outcome, Outcome::Return(_) | Outcome::PassThrough);
-        kernel.supervisor.set_free_calls(if runs_alone { FREE_CALLS } else { 0 });
+        self.runs_alone = matches!(outcome, Outcome::Return(_) | Outcome::PassThrough);
+        kernel.supervisor.set_free_calls(if self.runs_alone { FREE_CALLS } else { 0 });
         kernel.supervisor.set_pid(kernel.process().virtual_pid);
         noop::allow_calls(kernel);
         match kernel.take_effect(&call, outcome) {

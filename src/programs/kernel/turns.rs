@@ -35,13 +35,16 @@ pub(crate) struct FileChanges {
     pub written: BTreeMap<PathBuf, FileWrites>,
     /// The rename that the last call may have made.
     pub renaming: Option<(PathBuf, PathBuf)>,
+    /// The file that was written last, unless another has changed since.
+    pub last: Option<PathBuf>,
     /// For some files, the link in the host's `/proc` through which they were last found open. It saves a search.
     writers: Lock<BTreeMap<PathBuf, PathBuf>>,
 }
 
 impl FileChanges {
     pub fn new(observer: Arc<dyn FileObserver>) -> Self {
-        FileChanges { observer, written: BTreeMap::new(), renaming: None, writers: Lock::default() }
+        let (written, writers) = Default::default();
+        FileChanges { observer, written, renaming: None, last: None, writers }
     }
 }
 
@@ -92,6 +95,13 @@ impl Observation<'_> {
             self.show_changes();
             self.show_files(|observer, files| observer.on_turn(files, thread, FileCall::Writing));
         }
+    }
+
+    /// Must be called before the current thread makes a call for which [`Self::next_change`] has a result.
+    pub fn show_before(&mut self, call: FileCall) {
+        let thread = self.tasks.threads.get(self.tasks.current).map_or(0, |it| it.virtual_tid);
+        self.show_changes();
+        self.show_files(|observer, files| observer.on_turn(files, thread, call));
     }
 
     /// Shows all changes. The calls that made them must have returned.

@@ -1,7 +1,8 @@
 //! What the sinks share whose data is in the files of a program's own machine.
 //!
-//! The kernel shows a machine's files after each turn of a thread, before it handles that thread's next system call. So
-//! an output is in the history before the program can act on it, and a step that it triggers comes first.
+//! The kernel shows a machine's files after each turn of a thread, before it handles that thread's next system call, and
+//! within a turn before it changes another file. So an output is in the history before the program can act on it, and a step
+//! that it triggers comes first.
 
 use std::{
     collections::{BTreeMap, VecDeque},

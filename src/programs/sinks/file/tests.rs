@@ -108,6 +108,18 @@ fn a_temporary_file_shows_only_if_the_program_dies() {
 }
 
 #[test]
+fn a_file_shows_before_the_next_one_changes_unless_it_may_be_a_draft() {
+    let mut program = Program::default();
+    program.keep_open(true).write("position", "1").gives_at(FileCall::Switching, &[]);
+    program.keep_open(false).gives_at(FileCall::Naming, &[]);
+    program.gives_at(FileCall::Switching, &["position Set(position) 1"]);
+    program.write("position", "2").gives_at(FileCall::Naming, &["position Set(position) 2"]);
+    program.write("draft", "3").gives_at(FileCall::Syncing, &[]);
+    program.remove("position").gives_at(FileCall::Naming, &[]);
+    program.rename("draft", "position").gives_at(FileCall::Naming, &["position Set(position) 3"]);
+}
+
+#[test]
 fn rotation_keeps_entries() {
     let mut program = Program::default();
     program.append("out", "a\n").rename("out", "out.1").gives(&["out Set(1/) a"]);

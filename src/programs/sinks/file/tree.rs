@@ -176,7 +176,15 @@ impl Tree {
         let has_written = self.waiting.values().any(|(wait, _)| *wait == Wait::Turn);
         let mut due = Vec::new();
         for (path, (wait, turns)) in &mut self.waiting {
+            let is_new = |it: &File| !it.appends && !it.has_entries();
+            // A new file may be a draft, and a removed one may be about to be replaced.
+            let is_unfinished = |it: &File| match call {
+                FileCall::Naming => is_new(it) || !it.exists(),
+                FileCall::Switching => is_new(it) && files.is_open(path),
+                _ => false,
+            };
             let may_hold = match *wait {
+                _ if self.files.get(path).is_some_and(is_unfinished) => continue,
                 Wait::Close if files.is_open(path) => continue,
                 Wait::Writer(writer) | Wait::Sync(writer) if writer != thread => continue,
                 Wait::Close | Wait::Sync(_) => false,

@@ -50,6 +50,10 @@ impl DatabaseFiles {
     /// A commit is in the files before its last sync. It counts only afterwards, when the program learns of it, since
     /// until then a power loss may undo it without breaking any promise.
     pub fn on_turn(&mut self, files: &dyn Files, path: &Path, thread: i32, call: FileCall) -> bool {
+        // A commit has several files, and its last call on a lock ends the turn.
+        if matches!(call, FileCall::Switching | FileCall::Naming) {
+            return false;
+        }
         let image = &self.image;
         if self.has_changed || self.is_exposed {
             self.is_exposed = !image.is_recoverable() && is_locked(files, path);
@@ -67,7 +71,7 @@ impl DatabaseFiles {
             // Every write ends a turn, so the last commit was seen before the first write of this transaction.
             FileCall::BeforeWrite if image.has_hot_journal() => true,
             FileCall::BeforeWrite => self.is_exposed && !image.has_journal_file(),
-            FileCall::None | FileCall::Control => false,
+            _ => false,
         };
         image.is_dirty() && !is_midway && !self.has_spilled()
     }
