@@ -256,8 +256,9 @@ impl Attempt {
             let has_fired = has_begun && injected.len() == attempt.round().faults.len();
             let at = trial.history.events.get(starts[index].0 as usize).map(|it| it.at / 1_000_000_000);
             tracing::debug!(at, has_fired, faults = ?attempt.round().faults.iter().map(ToString::to_string).collect::<Vec<_>>(), "round");
-            let questions: Vec<_> = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it)).collect();
-            let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, start: starts[index], earlier: &starts[..index], is_last, tolerated };
+            let questions = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it));
+            let (unjudged, questions): (Vec<_>, Vec<_>) = questions.partition(|it| attempt.leaves_open(it));
+            let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, unjudged: &unjudged, start: starts[index], earlier: &starts[..index], is_last, tolerated };
             Tried {
                 // Violations after a bug are its consequences.
                 judgements: if is_bug { Vec::new() } else { verdicts.judgements() },
@@ -286,6 +287,13 @@ impl Attempt {
         JUDGED.lock().expect("no test panics with it").extend(all.iter().cloned());
         tracing::debug!(seed = self.seed, time = ?trial.virtual_time, events = trial.history.events.len(), is_settled = fired(END).is_some(), "trial");
         all
+    }
+
+    /// True if a question is only about totals that the last round has obscured. Its owner could not answer that either.
+    fn leaves_open(&self, Question { outputs, .. }: &Question) -> bool {
+        self.round().obscures_totals(&self.stage)
+            && !outputs.is_empty()
+            && outputs.iter().all(|output| self.stage.is_total(output))
     }
 
     /// Returns the symptom that a program may show on purpose in the last round.

@@ -40,7 +40,11 @@ impl Coverage {
         }
         if stage.plan.run.paced && stage.has_totals() {
             let records = crate::stage::RECORDS;
-            self.gaps.push(format!("aborted and unusual records, a rewind, and a backlog of more than {records} (a total is not known for those)"));
+            self.gaps.push(format!("aborted records, a rewind, and a backlog of more than {records} (a total is not known for those)"));
+        }
+        if stage.has_totals() {
+            let what = if stage.takes_unusual() { "totals after " } else { "" };
+            self.gaps.push(format!("{what}unusual records (their share of a total is not known)"));
         }
         if stage.is_stateful() {
             self.gaps.push(

@@ -141,6 +141,11 @@ impl Round {
             && stage.plan.groups.keys().any(|name| stage.works_alone(name))
     }
 
+    /// True if nothing shows what its input adds to the totals. Those of another round in its trial could not be judged either.
+    pub fn obscures_totals(&self, stage: &Stage) -> bool {
+        self.fault() == Some(Fault::Unusual) && stage.has_totals()
+    }
+
     /// True if it changes the trial for good.
     fn is_last(&self) -> bool {
         self.load == Load::Whole
@@ -430,6 +435,7 @@ pub(crate) fn packs(stage: &Stage, rounds: Vec<Round>, is_first: bool) -> Vec<Ve
                     round.fault(),
                     Some(Fault::FirstKill | Fault::Reject | Fault::Transactions)
                 )
+                && !all().any(|it| it.obscures_totals(stage))
                 && all().filter(|it| it.is_long()).count() <= MAX_LONG
                 && sizes(stage, &Vec::from_iter(all().cloned())).iter().sum::<u64>() <= most
         };

@@ -234,6 +234,17 @@ impl Stage {
             || self.plan.final_states().next().is_some()
     }
 
+    /// True if this output is judged by a number or a final value.
+    pub fn is_total(&self, output: &str) -> bool {
+        let mut known = self.setup.contracts.values().flat_map(|it| it.select(Some(output)));
+        known.any(|it| matches!(it.standing, Standing::Judged { has_totals: true, .. }))
+    }
+
+    /// True if an unusual record changes nothing that the other records owe, apart from totals.
+    pub fn takes_unusual(&self) -> bool {
+        !self.is_stateful() && self.plan.final_states().next().is_none()
+    }
+
     /// True if records beyond those of the serial run can be judged.
     pub fn judges_extras(&self, producer: &str) -> bool {
         let mut samples =

@@ -187,6 +187,7 @@ fn index_of(stage: &Stage, symptom: Symptom) -> usize {
 /// Returns the result of each claim in a round that has all violations of a trial.
 fn statuses(stage: &Stage, trial: &Trial, tolerated: Option<Symptom>, start: u32) -> Vec<Status> {
     let round = RoundVerdicts {
+        unjudged: &[],
         stage,
         trial,
         model: &Default::default(),

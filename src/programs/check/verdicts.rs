@@ -40,6 +40,8 @@ pub(crate) struct RoundVerdicts<'r, 't> {
     /// True if a violation arose in this round. The first has those of the warm-up too.
     pub is_own: &'r dyn Fn(&Violation) -> bool,
     pub questions: &'r [Question],
+    /// The questions that are not asked, because the round leaves their totals unknown. The coverage lists that gap.
+    pub unjudged: &'r [Question],
     pub start: EventId,
     /// The starts of the rounds before it.
     pub earlier: &'r [EventId],
@@ -236,8 +238,15 @@ impl<'t> RoundVerdicts<'_, 't> {
     }
 
     /// A round counts for a claim only if it has tested it.
-    fn held(&self, Claim { symptom, of, .. }: &Claim) -> Judgement {
+    fn held(&self, claim @ Claim { symptom, of, .. }: &Claim) -> Judgement {
+        // With lag, only the work shows that a group has not stopped.
+        let rests_on = |question| {
+            claim.depends_on(question) || (*symptom == Blocked && self.is_violated(Stall, of))
+        };
         match symptom {
+            _ if self.unjudged.iter().any(rests_on) => {
+                Judgement::Vacuous("a total is not known after an unusual record".to_owned())
+            }
             Blocked if !self.has_bad_record(of) => {
                 Judgement::Vacuous("no bad record has reached it".to_owned())
             }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use retrial_history::{Change, Content, Deviation, EventId, Field, RecordId};
-use retrial_plan::Irregularity::{Malformed, Tombstone};
+use retrial_plan::Irregularity::{Malformed, Tombstone, Unusual};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
@@ -103,15 +103,28 @@ pub(crate) struct Totals<'t> {
 impl<'t> Totals<'t> {
     pub fn compare(&self) -> Vec<Finding> {
         let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
-        let may_count =
-            |work: InputIndex| !matches!(ledger.defect(work), Some(Malformed | Tombstone));
+        let may_count = |work: InputIndex| {
+            !matches!(ledger.defect(work), Some(Malformed | Tombstone | Unusual))
+        };
         let is_partial = destination.needs_whole_input()
             && spec.reached.keys().any(|class| self.is_unsent(class));
         if destination.has_totals() && (is_partial || self.extras().any(may_count)) {
             let what = "its total is known only for the producers' `records`. Let the `send` steps send exactly those";
             return vec![Finding::new(None, what, None)];
         }
+        // An unusual record may add anything, and so hide a loss too. Unlike an unknown total, a question leaves the violations at
+        // other outputs standing.
+        let is_obscured = destination.has_totals()
+            && self.extras().any(|work| ledger.defect(work) == Some(Unusual));
+        let obscured = |deviation| Finding {
+            deviation: Some(deviation),
+            ..Finding::of_bad_record("an unusual record may have changed the total", None)
+        };
         let compare = |excused: &BTreeSet<&Class>| match &destination.entries {
+            entries if is_obscured => {
+                let named = entries.is_none().then(|| self.leftovers()).into_iter().flatten();
+                named.chain([Deviation::Shortfall, Deviation::Excess].map(obscured)).collect()
+            }
             Some(entries) => self.compare_entries(entries, excused),
             None => self.leftovers().into_iter().chain(self.count(excused)).collect(),
         };

@@ -179,7 +179,7 @@ proptest! {
 
     #[test]
     fn an_unusual_record_excuses_only_its_own_value(
-        // A program with totals gets no unusual records, and the entries of a topic are compared as such.
+        // No total is known after an unusual record, and the entries of a topic are compared as such.
         (sink, name) in (select(&SINKS[..4]), select(&["sku", "article"][..])),
         value in select(&["", "null", "lampxxxx"][..]),
         written in select(&["null", "lampxxxx", "lamp", "desk"][..]),
