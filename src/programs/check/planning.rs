@@ -214,6 +214,23 @@ pub(crate) fn with_new_writes(stage: &Stage, known: &[Point], singles: &[Tried])
     alone.map(|tried| tried.round().clone()).collect()
 }
 
+/// Returns the rounds that have killed a member which writes to its own disk. Another member has taken over its partitions
+/// without those files, so only a member that is alone shows how it resumes from them.
+pub(crate) fn with_local_state(stage: &Stage, known: &[Point], singles: &[Tried]) -> Vec<Round> {
+    let has_files = |group: &String| {
+        let mut own = known.iter().filter(|point| point.kind.actor == *group);
+        stage.plan.groups.contains_key(group)
+            && stage.works_alone(group)
+            && own.any(|point| point.is_write && point.peer.is_none())
+    };
+    let is_worth = |round: &&Round| {
+        matches!(round.fault(), Some(Fault::Kill | Fault::KillInOutage | Fault::PowerLoss))
+            && has_files(&round.faults[0].point.kind.actor)
+    };
+    let passed = singles.iter().filter(|tried| tried.has_fired && !tried.fails());
+    passed.map(Tried::round).filter(is_worth).cloned().collect()
+}
+
 /// True if a second fault can follow the round's.
 fn is_first_of_pair(round: &Round) -> bool {
     round.faults.len() == 1

@@ -11,7 +11,7 @@ use retrial_plan::{
 
 use crate::faults::{HANDED_OVER, Injection, step, when};
 use crate::space::{Dimension, Fault, Length, Load, condition};
-use crate::stage::{MAX_LOAD, RECORDS, Stage, capacity};
+use crate::stage::{MAX_LOAD, Members, RECORDS, Stage, capacity};
 
 /// The restart delay of a program that may be in a crash loop. A shorter one would only cost more starts.
 const CRASH_LOOP_RESTART: Span = Span::from_millis(50_000);
@@ -98,6 +98,9 @@ impl Round {
     /// only repeat the first one's start and its idling, unless they lead to further writes (`planning::with_new_writes`).
     fn needs_all_members(&self, stage: &Stage) -> bool {
         use Fault::*;
+        if stage.members == Members::First {
+            return false;
+        }
         let [Injection { fault, .. }] = self.faults[..] else { return true };
         // The two copies of a record without a key may reach two members at once.
         let mut producers = stage.plan.producers.values();

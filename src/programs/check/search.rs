@@ -18,13 +18,13 @@ use crate::error::CheckError;
 use crate::ledger::{Batch, Ledger};
 use crate::options::Options;
 use crate::outcome::{Finding, Outcome};
-use crate::planning::{Corpus, early_commits, pairs, singles, with_new_writes};
+use crate::planning::{Corpus, early_commits, pairs, singles, with_local_state, with_new_writes};
 use crate::points::Point;
 use crate::reduce::reduce;
 use crate::reference::{Activity, Reference};
 use crate::rounds::{Round, Setting, packs};
 use crate::space::{Fault, Load};
-use crate::stage::{Serial, Stage};
+use crate::stage::{Members, Serial, Stage};
 
 /// The random rounds that are generated before the corpus learns from them.
 const GENERATION: usize = 96;
@@ -134,7 +134,8 @@ fn search(
     search.has_ended |= search.advance(0).is_break();
     tried.extend(search.singles(own));
     search.stage = with_found_topics(&search.stage, &tried);
-    tried.extend(search.with_all_members(with_new_writes(&search.stage, &points, &tried)));
+    search.repeat(Members::First, with_local_state(&search.stage, &points, &tried));
+    tried.extend(search.repeat(Members::All, with_new_writes(&search.stage, &points, &tried)));
     tried.extend(search.pairs(&points, &tried));
     search.update(|Ledger { closed: outcome, .. }| {
         let why = obstacle.map(|obstacle| format!(" ({obstacle})")).unwrap_or_default();
@@ -246,9 +247,9 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         tried
     }
 
-    fn with_all_members(&mut self, rounds: Vec<Round>) -> Vec<Tried> {
+    fn repeat(&mut self, members: Members, rounds: Vec<Round>) -> Vec<Tried> {
         self.plan(rounds.len());
-        let stage = Arc::new(Stage { starts_all_members: true, ..Stage::clone(&self.stage) });
+        let stage = Arc::new(Stage { members, ..Stage::clone(&self.stage) });
         self.run(Batch::Uncounted, &attempts(&stage, rounds, false))
     }
 

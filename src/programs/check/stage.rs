@@ -39,6 +39,15 @@ pub(crate) enum Serial {
     Full,
 }
 
+/// Which members of a group a trial starts, if the first can do all of the work.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Members {
+    /// All if one of its faults needs them, and otherwise the first.
+    AsNeeded,
+    All,
+    First,
+}
+
 /// What all trials of a check share.
 #[derive(Clone, Debug)]
 pub(crate) struct Stage {
@@ -63,8 +72,7 @@ pub(crate) struct Stage {
     pub is_partitioned: bool,
     /// The groups that do not commit all their offsets even without faults.
     pub uncommitted: Vec<String>,
-    /// True if its trials have no spare members, whatever their faults.
-    pub starts_all_members: bool,
+    pub members: Members,
     /// True if the scenario has an `[[accept]]`.
     pub accepts_findings: bool,
     /// False if the programs' directory has no source file, so that their user can only change settings.
@@ -99,7 +107,7 @@ impl Stage {
             poll_interval: Duration::ZERO,
             is_partitioned: false,
             uncommitted: Vec::new(),
-            starts_all_members: false,
+            members: Members::AsNeeded,
         }
     }
 
@@ -149,7 +157,7 @@ impl Stage {
     /// True if a group has several members, and its serial runs show that the first can do all of its work.
     pub fn works_alone(&self, group: &str) -> bool {
         self.plan.run.paced
-            && !self.starts_all_members
+            && self.members != Members::All
             && self.plan.groups[group].members.len() > 1
             && self.setup.contracts.get(group).is_some_and(|contract| contract.problem.is_none())
     }
