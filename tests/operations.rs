@@ -270,6 +270,26 @@ fn a_program_may_stop_at_a_record_that_parses() {
 
 #[test]
 #[ignore = "needs Python"]
+fn the_records_around_an_unusual_one_are_owed_although_a_total_is_not_known() {
+    let report = check("counts_charges", 0, "--only=unusual --verbose");
+    assert_has(&report, &["✓ billing gets past a bad record", "totals after unusual records"]);
+    let report = check("counts_charges", 1, "--only=unusual --fail-fast --env=BUG=yes");
+    assert_has(&report, &["✗ billing loses work", "POST payments/charges: lost"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_member_is_killed_between_two_files_and_resumes_from_them() {
+    assert_has(
+        &check("archives", 0, "--only=kill"),
+        &["with 2 members", "✓ billing loses nothing"],
+    );
+    let report = check("archives", 1, "--only=kill --fail-fast --env=BUG=yes");
+    assert_has(&report, &["✗ billing loses work", "after a write to file position.json"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_partition_returns_while_its_error_is_being_retried() {
     check("retries", 0, "--only=handover-in-outage");
     let report = check("retries", 1, "--only=handover-in-outage --fail-fast --env=BUG=yes");
