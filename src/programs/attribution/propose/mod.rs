@@ -220,24 +220,7 @@ fn propose_split(
         if may_be_state {
             state.review_masks(&mut contract, output);
         }
-        let [first, second] = runs.each_ref().map(|run| run.partitions(output));
-        if first.iter().any(|(key, own)| {
-            second.is_empty() || second.get(key).is_some_and(|other| other != own)
-        }) {
-            let why = "a key has no fixed partition even without faults";
-            contract.waive.entry(Untested::Partitions(output).to_string()).or_insert(why.into());
-        }
-        if is_printed {
-            contract
-                .waive
-                .entry(Untested::Unexpected(output).to_string())
-                .or_insert("a log".into());
-        }
-        match hint {
-            Some(hint) => _ = contract.ask.insert(output.to_string(), hint.to_owned()),
-            None if contract.level_of(output).is_some() => {}
-            None => _ = contract.require.insert(output.to_string(), Level::AtLeastOnce),
-        }
+        add_level(&mut contract, output, hint, is_printed, runs);
     }
     let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
     for (output, obstacle, hint, may_be_state) in obstacles {
@@ -267,6 +250,31 @@ fn propose_split(
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
+}
+
+/// Requires an output or asks about it, and waives what is irregular there even without faults.
+fn add_level(
+    contract: &mut ContractPlan,
+    output: &str,
+    hint: Option<&str>,
+    is_printed: bool,
+    runs: &[SerialRun; 2],
+) {
+    let [first, second] = runs.each_ref().map(|run| run.partitions(output));
+    let has_moved =
+        |(key, own)| second.is_empty() || second.get(key).is_some_and(|other| other != own);
+    if first.iter().any(has_moved) {
+        let why = "a key has no fixed partition even without faults";
+        contract.waive.entry(Untested::Partitions(output).to_string()).or_insert(why.into());
+    }
+    if is_printed {
+        contract.waive.entry(Untested::Unexpected(output).to_string()).or_insert("a log".into());
+    }
+    match hint {
+        Some(hint) => _ = contract.ask.insert(output.to_owned(), hint.to_owned()),
+        None if contract.level_of(output).is_some() => {}
+        None => _ = contract.require.insert(output.to_owned(), Level::AtLeastOnce),
+    }
 }
 
 /// Adds the ids and the mirrors, by which the runs then attribute their outputs.
