@@ -32,6 +32,8 @@ impl Field {
     pub const HEADERS: &'static str = "headers";
     /// The time to live that a program has given an entry.
     pub const TTL: &'static str = "ttl";
+    /// The timestamp that a program has given a record, in milliseconds since 1970.
+    pub const TIMESTAMP: &'static str = "timestamp";
     /// The members that stand for binary content: its hash, and each string in it.
     pub const BINARY: [&'static str; 2] = ["hash", "string"];
     /// In an [`EffectMatch`], the text of `{record}`, `{key}` or `{value}`. That of `{records}` is a list: `{record}[0]`.

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use retrial_history::Field;
 use retrial_plan::{Untested, longest_match};
 
-use crate::judge::{Judge, ids::Time, ledger::Write, order, unexpected::Remains};
+use crate::judge::{Judge, ids::Time, ledger::Write, order, template::words, unexpected::Remains};
 
 /// Why a write is unexpected unless its owner has intended it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,18 +60,25 @@ fn is_work_among_state(judge @ Judge { spec, ledger, .. }: &Judge<'_>, write: &W
 /// written. The masks there are for what differs between starts, and not for a total that only failures add to.
 fn is_later_work(Judge { spec, ledger, .. }: &Judge<'_>, write: &Write) -> bool {
     let name = &write.output.destination;
-    let is_data = |Field { value, is_incidental, .. }: &&Field| {
-        let is_number = value.parse::<f64>().is_ok() && Time::of(value).is_none();
-        !is_incidental && (is_number || ledger.inputs.iter().any(|input| input.has_value(value)))
+    let is_data = |(field, word): &(&str, &str)| {
+        let number = word.trim_matches(|own: char| !own.is_ascii_digit());
+        let is_number = number.parse::<f64>().is_ok() && Time::of(word).is_none();
+        (is_number && *field != "path") || ledger.inputs.iter().any(|input| input.has_value(word))
     };
-    let is_new = |field: &Field| {
+    let is_new = |place: (&str, &str)| {
         let mut earlier = ledger.writes_to(name).filter(|other| other.is_at_start);
-        earlier.all(|other| !other.output.content.fields.contains(field))
+        earlier.all(|other| own_words(other).all(|own| own != place))
     };
     spec.of_start.contains(name)
         && !write.is_at_start
         && write.with_items().is_some()
-        && write.output.content.fields.iter().filter(is_data).any(is_new)
+        && own_words(write).filter(is_data).any(is_new)
+}
+
+/// Returns each word that a program has chosen, with the name of its field.
+fn own_words(write: &Write) -> impl Iterator<Item = (&str, &str)> {
+    let own = write.output.content.fields.iter().filter(|field| !field.is_incidental);
+    own.flat_map(|field| words(&field.value).into_iter().map(|word| (&*field.name, word)))
 }
 
 /// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.

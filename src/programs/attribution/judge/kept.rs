@@ -47,9 +47,13 @@ pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
                 fields.as_ref().and_then(|fields| fields.get(name)).is_some_and(|own| !is_null(own))
             })?;
             let setter = &judge.ledger.inputs[judge.work(setter.as_ref()?)?];
-            found.windows(2).filter(|_| setter.receipts.len() < 2).find_map(|pair| {
-                let [(old, _), (new, fields)] = [pair[0], pair[1]];
-                let [before, after] = [value(old, name)?, value(new, name)?];
+            // An entry that the serial run removes may get a new value afterwards.
+            let is_removed = entry.iter().any(|(_, fields)| fields.is_none());
+            let values = found.iter().map(|(write, fields)| (*write, *fields, value(write, name)));
+            let values = Vec::from_iter(values.filter(|(.., own)| is_removed || own.is_some()));
+            values.windows(2).filter(|_| setter.receipts.len() < 2).find_map(|pair| {
+                let [(.., before), (new, fields, after)] = [pair[0], pair[1]];
+                let (before, after) = before.zip(after)?;
                 (before != after && fields != first.as_ref()).then(|| {
                     let what = format!(
                         "`{}` replaces the {name} {before}, which later records usually keep,",

@@ -48,17 +48,15 @@ impl Spec {
     }
 }
 
-/// Returns the fields in which a record differs from all others of its sample, if those agree. That leaves out its ids.
+/// Returns the fields in which a record differs from the first and the last of its sample, if those agree. That leaves out its ids.
 fn varied(run: &SerialRun, work: usize) -> Vec<String> {
     let fields = |work: usize| -> Fields {
         let leaves = payload(&run.ledger.inputs[work].content);
         leaves.map(|leaf| (leaf.name.to_string(), leaf.value.to_string())).collect()
     };
-    let same = (0..run.samples.len())
-        .filter(|other| *other != work && run.samples[*other] == run.samples[work]);
-    let (own, others) = (fields(work), Vec::from_iter(same.map(fields)));
-    let Some(first) = others.first() else { return Vec::new() };
-    let mut names = differences(&own, first);
-    names.retain(|name| others.iter().all(|other| other.get(*name) == first.get(*name)));
-    names.into_iter().cloned().collect()
+    let mut same = (0..run.samples.len()).filter(|other| run.samples[*other] == run.samples[work]);
+    let [own, first, last] =
+        [Some(work), same.next(), same.next_back()].map(|other| fields(other.unwrap_or(work)));
+    let names = differences(&own, &first).into_iter();
+    names.filter(|name| first.get(*name) == last.get(*name)).cloned().collect()
 }

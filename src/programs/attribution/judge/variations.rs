@@ -66,11 +66,16 @@ impl Variations {
             && self.varied.iter().chain(&self.key).any(|pair| pair.gives(&name, expected, actual))
     }
 
-    /// True if one of these fields has changed. A usual zero or `false` that is now absent has not.
+    /// True if one of these fields has lost its usual value. A zero or `false` that is now absent has not, and neither has a text that
+    /// merely goes on.
     pub fn include(&self, paths: &BTreeSet<String>) -> bool {
-        self.varied.iter().any(|Pair { path, usual, unusual, .. }| {
-            let is_zero = usual.as_deref().is_some_and(|usual| ABSENT.contains(&usual));
-            paths.contains(path) && !(is_zero && unusual.is_none())
+        let mut own = self.varied.iter().filter(|pair| paths.contains(&pair.path));
+        own.any(|Pair { usual, unusual, .. }| match (usual, unusual) {
+            (Some(usual), None) => !ABSENT.contains(&&**usual),
+            (Some(usual), Some(unusual)) => {
+                unusual.parse::<f64>().is_ok() || !unusual.starts_with(usual)
+            }
+            (None, _) => true,
         })
     }
 

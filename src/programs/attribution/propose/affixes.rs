@@ -1,6 +1,7 @@
 //! Finds the text around the part of a word that varies, so that a mask hides no more than that: `shipped:{now}`, `pay_{*}`.
 
 use crate::judge::{
+    ids::{has_digit, is_time},
     ledger::Input,
     template::{generalise, has_placeholder},
 };
@@ -9,7 +10,8 @@ use crate::judge::{
 const SEPARATORS: [char; 6] = [':', '-', '_', '.', '#', '@'];
 
 /// Returns the patterns of the longest head and tail that all of these words have. Each word comes with the record whose id its output
-/// has. Beside what varies there must be letters or a value of that record, since the digits of a date are constant only for a while.
+/// has. Beside what varies there must be a name or a value of that record, since the digits of a date or of a time-based id are constant
+/// only for a while.
 pub(super) fn of(words: &[(&str, Option<&Input>)]) -> [String; 2] {
     let patterns = Vec::from_iter(words.iter().map(|(word, input)| match input {
         Some(input) if !has_placeholder(word) => generalise(word, input.slots()),
@@ -19,7 +21,9 @@ pub(super) fn of(words: &[(&str, Option<&Input>)]) -> [String; 2] {
         return Default::default();
     };
     let is_fixed = |part: &str, separator: &str| {
-        (!part.is_empty() && part.chars().all(char::is_alphabetic))
+        let is_hex =
+            has_digit(part) && part.len() > 3 && part.chars().all(|own| own.is_ascii_hexdigit());
+        (part.contains(char::is_alphabetic) && !is_hex && !is_time(part))
             || has_placeholder(part)
             || (separator == ":" && input.is_some_and(|input| input.has_value(part)))
     };

@@ -49,8 +49,10 @@ pub(super) fn add(
             let all = readings(&runs[index].ledger, start, (write, item), &content, |pattern| {
                 pattern == MASKED
             });
-            let is_chosen =
-                |field: &String| field == Field::TTL || !item.incidental.contains(field);
+            let is_chosen = |field: &String| {
+                [Field::TTL, Field::TIMESTAMP].contains(&&**field)
+                    || !item.incidental.contains(field)
+            };
             for reading in all.into_iter().filter(|own| is_chosen(own.field)) {
                 let (place, next) = (
                     (reading.field, reading.position),
@@ -82,7 +84,10 @@ pub(super) fn add(
         };
         let now = fit(&own).filter(|_| own.iter().flatten().all(is_only_time));
         let now = now.map(|now| Now { is_kept: kept.contains(&(field, position)), ..now });
-        hidden.extend((now.is_none() && are_times(&own)).then(|| field.clone()));
+        // A stream processor takes the timestamp of its output from its input.
+        hidden.extend(
+            (now.is_none() && are_times(&own) && field != Field::TIMESTAMP).then(|| field.clone()),
+        );
         let placeholder = now.map_or(MASKED.to_owned(), |now| now.to_string());
         let pattern = &mut cause.content[field];
         *pattern = map_words(pattern, |at, word| match at == position {

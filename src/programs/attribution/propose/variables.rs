@@ -68,12 +68,11 @@ pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<Ser
             named.get(name).into_iter().flatten().all(|other| id.may_continue(other, contract))
         };
         let name = names.find(is_free).expect("the names do not end");
+        let prefix = id.pattern.split('{').next().unwrap_or_default();
+        let suffix = id.pattern.rsplit('}').next().unwrap_or_default();
         for place in uses.iter().chain([&id]) {
             let (head, tail) = id.within(place).unwrap_or_default();
-            let variable = format!("{head}{{${name}}}{tail}");
-            // References are to the whole id.
-            let own =
-                if uses.is_empty() { id.pattern.replace(MASKED, &variable) } else { variable };
+            let own = format!("{head}{prefix}{{${name}}}{suffix}{tail}");
             let pattern = &mut contract.causes[place.cause].content[&place.field];
             *pattern = map_words(pattern, |at, word| {
                 if at == place.word { &own } else { word }.to_owned()

@@ -449,7 +449,9 @@ fn an_unusual_record_may_not_get_the_usual_result_of_a_field_that_it_lacks() {
         let varied = Recording::of(&history(&plan, &varied), &plan, |_| None);
         spec.learn_sources(&plan, || SerialRun::of(&varied, &plan, "billing"));
         let spec = Arc::new(spec);
-        for (fields, lacks_sku) in [("", true), ("value.sku=lamp value.note=new", false)] {
+        for (fields, lacks_sku) in
+            [("", true), ("value.sku=lamp value.note=new", false), ("value.sku=lampxxxx", false)]
+        {
             let rest = format!("{} 4 unusual {fields}; {}", steps(program, ALL, 0), charge(4, 30));
             let events = fold(&plan, Some(&spec), &rest);
             let has_question = events.iter().any(|event| matches!(event, ProgramEvent::Asked(_)));
@@ -551,6 +553,7 @@ fn an_entry_of_the_start_excuses_no_total_that_only_failures_add_to() {
     let start = "debts/0 name=owed total=0";
     assert!(!with_start(start, start).1);
     assert!(with_start(start, "debts/0 name=owed total=25").1);
+    assert!(with_start(&format!("{start}.00~EUR"), "debts/0 name=owed total=25.00~EUR").1);
     assert!(!with_start(start, "@2; debts/0 name=owed total=1").1);
 }
 

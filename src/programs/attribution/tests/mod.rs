@@ -31,12 +31,13 @@ fn plan(keys: &str) -> Arc<Plan> {
     Scenario::load("t", "t.scenario.toml", &text, &[]).unwrap().plan
 }
 
-/// `~` is a space, and `!name` the header of a request.
+/// `~` is a space, `!name` the header of a request, and `?name` another incidental field.
 fn content(text: &str) -> Content {
     let text: Vec<_> = text.split_whitespace().map(|it| it.replace('~', " ")).collect();
     let mut content = Content::of(text.iter().map(|it| it.split_once('=').unwrap()));
-    for field in content.fields.iter_mut().filter(|field| field.name.starts_with('!')) {
-        (field.name, field.is_incidental) = (field.name.replace('!', "headers.").into(), true);
+    for field in content.fields.iter_mut().filter(|field| field.name.starts_with(['!', '?'])) {
+        (field.name, field.is_incidental) =
+            (field.name.replace('!', "headers.").replace('?', "").into(), true);
     }
     content
 }

@@ -151,6 +151,8 @@ fn a_mask_hides_only_the_part_of_a_word_that_varies() {
         ("order-#:shipped:*", "order-#:failed:*"),
         ("paid:lamp:*", "paid:desk:*"),
         ("live_*.pdf", "test_*.pdf"),
+        ("p1:*", "p9:*"),
+        ("live_*~live_*", "test_*~test_*"),
     ] {
         for varying in varying {
             let write = |word: &str, number: u64, now| {
@@ -171,6 +173,18 @@ fn a_mask_hides_only_the_part_of_a_word_that_varies() {
             assert_eq!(verdict(&[wrong]), "lost 3", "{wrong}");
             assert_eq!(verdict(&[usual, wrong]), "Unexpected", "{wrong}");
         }
+    }
+}
+
+#[test]
+fn a_timestamp_that_a_program_chooses_keeps_its_distance_from_the_clock() {
+    let send = |number, now, ahead| {
+        format!("topic~bills id=order-{number} ?timestamp={}", time("%s000", now, ahead))
+    };
+    for ahead in [-3_600, -60 * 3_600] {
+        let rest = format!("3; {}", send(3, 400, ahead));
+        let verdict = judge_with("", |number, now| send(number, now, -3_600), &[0, 1, 2], &rest);
+        assert_eq!(verdict.is_empty(), ahead == -3_600, "{verdict}");
     }
 }
 
@@ -196,6 +210,7 @@ fn a_later_record_may_not_replace_a_time_or_an_id_that_its_entry_usually_keeps()
         for (rest, is_right) in [
             (format!("3; wait 9; {}", write(3, &value(1, 400))), true),
             (format!("3; wait 9; {}", write(3, &other)), false),
+            (format!("3; wait 9; table/1; {}", write(3, &other)), false),
             (format!("wait 9; {} 3; {}", write(1, &other), write(3, &other)), true),
         ] {
             let verdict = judge_with("", program, &[0, 2, 1], &rest);

@@ -99,9 +99,19 @@ pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
 
 /// Makes the run for [`Spec::learn_sources`].
 fn vary_fields(plan: &Plan, caches: &StartCaches, run: Runner) -> Recording {
-    let mut plan = plan.clone();
+    let mut schemas = Schemas::new(plan).expect("the plan's schemas are checked");
+    let samples = |producer: &ProducerPlan| producer.samples.len().max(1) as u64;
+    let simulated = plan.producers.iter().filter(|(_, producer)| !producer.is_program());
+    let counts = simulated.flat_map(|(name, producer)| {
+        let generator =
+            Generator::new(name, producer, &mut schemas).expect("the plan's producers are checked");
+        (0..samples(producer))
+            .map(move |number| generator.varied_values(number, LATER.0).len() as u64)
+    });
+    // The parts of a story have the same numbers.
+    let (passes, mut plan) = (counts.max().unwrap_or(0) + 2, plan.clone());
     for producer in plan.producers.values_mut().filter(|producer| !producer.is_program()) {
-        producer.records = Generator::VARIED_RECORDS * producer.samples.len().max(1) as u64;
+        producer.records = MAX_RECORDS.min(passes * samples(producer));
     }
     let is_slow = plan.contract.values().any(|contract| contract.slow);
     let schedule =

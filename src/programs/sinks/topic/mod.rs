@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use retrial_history::{Change, EventId, Medium, Output};
+use retrial_history::{Change, EventId, Field, Medium, Output};
 use retrial_machines::Machines;
 use retrial_plan::Observable;
 use retrial_types::Timestamp;
@@ -49,7 +49,7 @@ impl Sink for Topics {
         let mut decoder = self.0.decoder();
         decoder.record(topic, payload);
         if self.is_chosen(timestamp) {
-            decoder.incidental(true).literal("timestamp", &timestamp.0.to_string());
+            decoder.incidental(true).literal(Field::TIMESTAMP, &timestamp.0.to_string());
         }
         let output = Output {
             destination: format!("topic {topic}").into(),

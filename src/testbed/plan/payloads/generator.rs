@@ -160,16 +160,11 @@ impl Generator {
         all.filter_map(|(text, how)| Some((encoder.encode(text).ok()?, how))).collect()
     }
 
-    /// The number of records of each sample among which [`Self::varied_value`] varies each field once, and leaves the first and the
-    /// last record as they are.
-    pub const VARIED_RECORDS: u64 = unusual::MAX_FIELDS as u64 + 2;
-
-    /// Returns the value of a record with another ordinary value in one field, which is the next one for each record of its sample.
-    /// `None` if there is no such field, or if its schema does not allow that.
-    pub fn varied_value(&self, number: u64, now: i64) -> Option<Vec<u8>> {
-        let index = (number as usize / self.samples.len().max(1)).checked_sub(1)?;
-        let ([text, next], encoder) = self.with_next(number, now)?;
-        encoder.encode(unusual::neighbour(&text, &next, index)?).ok()
+    /// Returns the values that have another ordinary value in one field of this record, and fit its schema.
+    pub fn varied_values(&self, number: u64, now: i64) -> Vec<Vec<u8>> {
+        let Some(([text, next], encoder)) = self.with_next(number, now) else { return Vec::new() };
+        let all = unusual::neighbours(&text, &next).into_iter();
+        all.filter_map(|text| encoder.encode(text).ok()).collect()
     }
 
     /// Returns the texts of the values of a record and of the next one from its sample, and their encoder.

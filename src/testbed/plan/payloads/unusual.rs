@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// The most fields of one value that are varied.
-pub(super) const MAX_FIELDS: usize = 12;
+const MAX_FIELDS: usize = 12;
 /// More than a `TEXT` column of MySQL or a term of Lucene holds.
 const LONG_TEXT: usize = 70_000;
 const UNKNOWN_FIELD: &str = "added_by_retrial";
@@ -45,18 +45,28 @@ pub(super) fn variations(text: &str, next: &str) -> Vec<(String, String)> {
     all.into_iter().filter_map(|(text, how)| Some((text?, how))).collect()
 }
 
-/// Returns the value with another ordinary value in one of the fields that [`variations`] changes; `None` if it has too few.
-pub(super) fn neighbour(text: &str, next: &str, index: usize) -> Option<String> {
-    let value = serde_json::from_str(text).ok()?;
-    let field = constants(&value, next).0.into_iter().nth(index)?;
-    let other = match value.pointer(&field)? {
-        Value::Bool(own) => (!own).into(),
-        Value::String(own) if own.parse::<f64>().is_ok() => format!("{own}1").into(),
-        Value::String(own) => format!("x{own}").into(),
-        Value::Number(own) if own.is_f64() => (own.as_f64()? + 1.25).into(),
-        own => own.as_i64()?.checked_add(1)?.into(),
-    };
-    with(&value, &field, Some(other))
+/// Returns the value with other ordinary values, each in one of the fields that [`variations`] changes. A near number is likely to be
+/// accepted, and the others to cross a threshold.
+pub(super) fn neighbours(text: &str, next: &str) -> Vec<String> {
+    let value = serde_json::from_str(text).unwrap_or_default();
+    let all = constants(&value, next).0.into_iter().flat_map(|field| {
+        let others: Vec<Value> = match value.pointer(&field) {
+            Some(Value::Bool(own)) => vec![(!own).into()],
+            Some(Value::String(own)) if own.parse::<f64>().is_ok() => {
+                vec![format!("{own}1").into()]
+            }
+            Some(Value::String(own)) => vec![format!("x{own}").into()],
+            Some(Value::Number(own)) => match (own.as_i64(), own.as_f64().unwrap_or_default()) {
+                (Some(own), _) => {
+                    [own.saturating_add(1), own.saturating_mul(100), 1].map(Value::from).into()
+                }
+                (None, own) => [own + 1.25, own * 100.0, 0.5].map(Value::from).into(),
+            },
+            _ => Vec::new(),
+        };
+        Vec::from_iter(others.into_iter().filter_map(|other| with(&value, &field, Some(other))))
+    });
+    all.collect()
 }
 
 /// Returns the pointers of the fields to vary, and that of the object with the ids.

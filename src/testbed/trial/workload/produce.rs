@@ -293,7 +293,11 @@ impl Run {
             .generate(number, now.0)
             .map_err(|invalid| ClientError::IllegalArgument(invalid.to_string()))?;
         let is_varied = self.app.pacer.as_ref().is_some_and(|pacer| pacer.schedule.is_varied);
-        let value = is_varied.then(|| generator.varied_value(number, now.0)).flatten().or(value);
+        let index =
+            (number as usize / plan.samples.len().max(1)).checked_sub(1).filter(|_| is_varied);
+        let value = index
+            .and_then(|index| generator.varied_values(number, now.0).into_iter().nth(index))
+            .or(value);
         let headers = headers.into_iter().map(|(name, value)| header(name, value));
         Ok(ProducerRecord {
             topic: topic.clone(),

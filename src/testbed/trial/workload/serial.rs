@@ -30,7 +30,8 @@ pub struct Schedule {
     pub silence: Duration,
     /// How long the trial goes on after the last record, for outputs that wait for a timer.
     pub tail: Duration,
-    /// True if the records have their [varied values](retrial_plan::payloads::Generator::varied_value).
+    /// True if the records of each sample, after its first, have its [varied values](retrial_plan::payloads::Generator::varied_values)
+    /// in turn.
     pub is_varied: bool,
 }
 
