@@ -279,6 +279,19 @@ fn the_records_around_an_unusual_one_are_owed_although_a_total_is_not_known() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_program_with_state_gets_no_tick_if_an_unusual_record_stops_it() {
+    let project = Project::new(&[("main.py", PROGRAM)]);
+    let sample = SAMPLE.replacen("ORD-10482", "CUS-77310", 1);
+    let flags = ["--env=MODE=keeps_balances", "--records", &sample, "--pairs=0", "--only=unusual"];
+    let report = project.check(0, &[&flags[..], &["--verbose"]].concat());
+    assert_has(&report, &["✓ billing gets past a bad record", "outputs after unusual records"]);
+    let report =
+        project.check(1, &[&flags[..], &["--env=BUG=yes", "--expect=skips-malformed"]].concat());
+    assert_has(&report, &["✗ billing stops at a bad record", "an unusual record"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_member_is_killed_between_two_files_and_resumes_from_them() {
     assert_has(
         &check("archives", 0, "--only=kill"),

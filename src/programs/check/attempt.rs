@@ -258,7 +258,8 @@ impl Attempt {
             tracing::debug!(at, has_fired, faults = ?attempt.round().faults.iter().map(ToString::to_string).collect::<Vec<_>>(), "round");
             let questions = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it));
             let (unjudged, questions): (Vec<_>, Vec<_>) = questions.partition(|it| attempt.leaves_open(it));
-            let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, unjudged: &unjudged, start: starts[index], earlier: &starts[..index], is_last, tolerated };
+            let shows_only_stalls = attempt.shows_only_stalls();
+            let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, unjudged: &unjudged, shows_only_stalls, start: starts[index], earlier: &starts[..index], is_last, tolerated };
             Tried {
                 // Violations after a bug are its consequences.
                 judgements: if is_bug { Vec::new() } else { verdicts.judgements() },
@@ -289,11 +290,16 @@ impl Attempt {
         all
     }
 
-    /// True if a question is only about totals that the last round has obscured. Its owner could not answer that either.
+    /// True if a question is only about outputs that the last round has obscured. Its owner could not answer that either.
     fn leaves_open(&self, Question { outputs, .. }: &Question) -> bool {
-        self.round().obscures_totals(&self.stage)
-            && !outputs.is_empty()
-            && outputs.iter().all(|output| self.stage.is_total(output))
+        let is_of_totals =
+            !outputs.is_empty() && outputs.iter().all(|output| self.stage.is_total(output));
+        self.shows_only_stalls() || (self.round().obscures_totals(&self.stage) && is_of_totals)
+    }
+
+    /// True if the last round has obscured all outputs.
+    fn shows_only_stalls(&self) -> bool {
+        self.round().obscures_totals(&self.stage) && self.stage.depends_on_unusual()
     }
 
     /// Returns the symptom that a program may show on purpose in the last round.

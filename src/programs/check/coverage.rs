@@ -43,8 +43,8 @@ impl Coverage {
             self.gaps.push(format!("aborted records, a rewind, and a backlog of more than {records} (a total is not known for those)"));
         }
         if stage.has_totals() {
-            let what = if stage.takes_unusual() { "totals after " } else { "" };
-            self.gaps.push(format!("{what}unusual records (their share of a total is not known)"));
+            let what = if stage.depends_on_unusual() { "outputs" } else { "totals" };
+            self.gaps.push(format!("{what} after unusual records (their share is not known)"));
         }
         if stage.is_stateful() {
             self.gaps.push(

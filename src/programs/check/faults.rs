@@ -164,7 +164,7 @@ impl Site<'_> {
         };
         Some(match fault {
             Fault::Malformed => send(Basic::Malformed),
-            Fault::Unusual if plan.has_programs() && stage.takes_unusual() => send(Basic::Unusual),
+            Fault::Unusual if plan.has_programs() => send(Basic::Unusual),
             Fault::Tombstone => send(Basic::Tombstone),
             Fault::LargeRecord => send(Basic::LargeRecord),
             Fault::Duplicate if plan.has_programs() && !stage.is_stateful() => {

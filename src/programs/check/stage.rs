@@ -248,9 +248,9 @@ impl Stage {
         known.any(|it| matches!(it.standing, Standing::Judged { has_totals: true, .. }))
     }
 
-    /// True if an unusual record changes nothing that the other records owe, apart from totals.
-    pub fn takes_unusual(&self) -> bool {
-        !self.is_stateful() && self.plan.final_states().next().is_none()
+    /// True if an unusual record may change any output that the other records owe, and not only totals.
+    pub fn depends_on_unusual(&self) -> bool {
+        self.is_stateful() || self.plan.final_states().next().is_some()
     }
 
     /// True if records beyond those of the serial run can be judged.

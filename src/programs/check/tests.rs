@@ -188,6 +188,7 @@ fn index_of(stage: &Stage, symptom: Symptom) -> usize {
 fn statuses(stage: &Stage, trial: &Trial, tolerated: Option<Symptom>, start: u32) -> Vec<Status> {
     let round = RoundVerdicts {
         unjudged: &[],
+        shows_only_stalls: false,
         stage,
         trial,
         model: &Default::default(),

@@ -42,6 +42,8 @@ pub(crate) struct RoundVerdicts<'r, 't> {
     pub questions: &'r [Question],
     /// The questions that are not asked, because the round leaves their totals unknown. The coverage lists that gap.
     pub unjudged: &'r [Question],
+    /// True if its input may have changed any later output, so that it only shows whether the programs get past that.
+    pub shows_only_stalls: bool,
     pub start: EventId,
     /// The starts of the rounds before it.
     pub earlier: &'r [EventId],
@@ -61,7 +63,10 @@ impl<'t> RoundVerdicts<'_, 't> {
     fn worst(&self, claim: &Claim, result: &'t ExpectationResult) -> Judgement {
         let mut found = violations(result);
         found.retain(|violation| self.is_assigned(violation, claim));
-        if !found.is_empty() {
+        if self.shows_only_stalls && (claim.symptom != Blocked || found.is_empty()) {
+            let has_passed = claim.symptom == Blocked && result.met;
+            return if has_passed { self.held(claim) } else { Judgement::Skipped };
+        } else if !found.is_empty() {
             return self.violated(claim, found);
         }
         let is_asked = self.questions.iter().any(|question| claim.depends_on(question));
