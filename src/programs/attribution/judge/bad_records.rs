@@ -67,8 +67,9 @@ impl Judge<'_> {
             return (output.medium == Medium::Topic && !has_value)
                 || fields.any(|field| is_null(&field.value));
         }
-        // An item lacks the further readings of a field, such as the text in its Base64.
-        write.output.content.fields.iter().any(|field| quotes(&field.value, record))
+        // An item lacks the further readings of a field, such as the text in its Base64. A key may merely equal the only field of a value.
+        let mut fields = output.content.fields.iter().filter(|own| *own.name != *Field::KEY);
+        fields.any(|field| quotes(&field.value, record))
             || self.items(write).iter().any(|item| has_subtree(item, record))
     }
 

@@ -341,6 +341,16 @@ fn a_bad_record_may_be_put_aside_only_where_the_contract_permits() {
 }
 
 #[test]
+fn the_key_of_a_dead_letter_is_no_copy_of_its_record() {
+    let program = |record, _| write("POST", RIGHT, record);
+    for (value, expected) in [("malformed", true), ("other", false)] {
+        let rest =
+            format!("4 malformed; topic~dlq key=malformed value.id=key-49999 value.raw={value}");
+        assert_eq!(passes(&judge_with("", program, ALL, &rest)), expected, "{value}");
+    }
+}
+
+#[test]
 fn a_bad_record_may_take_the_usual_way() {
     let line: Program = |record, _| format!("POST line=order-{record},key-{},charged", record % 2);
     for (state, expected) in [("charged", true), ("refunded", false)] {

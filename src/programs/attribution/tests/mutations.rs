@@ -76,7 +76,11 @@ fn element(field: &Field) -> Option<&str> {
 
 /// True if a field of an output has this word, as `totals/customer-1.json` has `customer-1`.
 fn has_word(output: &Output, word: &str) -> bool {
-    output.content.fields.iter().any(|field| field.value.split(['/', '.']).any(|own| own == word))
+    output
+        .content
+        .fields
+        .iter()
+        .any(|field| field.value.split(['/', '.', ':']).any(|own| own == word))
 }
 
 fn pick<T>(index: Index, all: impl Iterator<Item = T>) -> Option<T> {
@@ -262,12 +266,20 @@ impl Target<'_> {
         let is_total = |field: &&Field| {
             let is_running =
                 |pattern: &&String| pattern.starts_with("{+") || *pattern == "{serial}";
-            number(field).is_some() && self.patterns(field).iter().any(is_running)
+            // Each sample of a story may have its own total.
+            let patterns = BTreeSet::from_iter(self.patterns(field));
+            let is_shared =
+                self.contract.by_final_value.iter().any(|own| *own == *changed.destination);
+            number(field).is_some()
+                && (patterns.iter().any(is_running) || (is_shared && patterns.len() > 1))
         };
         let fields = &changed.content.fields;
-        let names = fields
-            .iter()
-            .filter(|field| !is_total(field) && !self.is_masked(field) && element(field).is_none());
+        let names = fields.iter().filter(|field| {
+            !is_total(field)
+                && !self.is_masked(field)
+                && self.variable(field).is_none()
+                && element(field).is_none()
+        });
         let names = Vec::from_iter(names);
         let (mut key, mut seen, mut redeliveries) = (None, BTreeSet::new(), 0.0);
         for observed in &self.trial.recording.observations {
@@ -409,6 +421,13 @@ impl Target<'_> {
                 && theirs.value != leaf.value
                 && other.context(theirs) != self.context(leaf)
         })?;
+        // Each entry would only pass through a value that the other has had.
+        if self.is_overwritten
+            && other.is_overwritten
+            && self.output.change.key() == Some(&leaf.value)
+        {
+            return None;
+        }
         // Under `permit`, either record may take the alternative, if both have reached the same destinations.
         let reached = |target: &Target<'_>| {
             let own = targets.iter().filter(|own| !own.ids().is_disjoint(&target.ids()));
