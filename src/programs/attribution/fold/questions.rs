@@ -321,10 +321,23 @@ impl<'q> Questions<'q> {
             let mut sends = ledger.writes_to(name).filter(|write| write.copies(self.logs) > 0);
             sends.find_map(|write| {
                 let (key, actual) = write.key_and_partition()?;
-                let usual = Some(*usual.entry(key).or_insert(actual)).filter(|own| *own != actual)?;
+                // Bad records go to each partition, whatever their keys, and their outputs may follow them.
+                if write.follows_bad_record && !usual.contains_key(&key) {
+                    return None;
+                }
+                let usual =
+                    Some(*usual.entry(key).or_insert(actual)).filter(|own| *own != actual)?;
                 let content = &write.output.content;
-                let what = format!("`{content}` went to partition {actual} of {name}, and its key usually goes to {usual}");
-                let question = self.unless_waived(destination, Untested::Partitions(name), what, "any will do")?;
+                let what = format!(
+                    "`{content}` went to partition {actual} of {name}, \
+                     and its key usually goes to {usual}"
+                );
+                let question = self.unless_waived(
+                    destination,
+                    Untested::Partitions(name),
+                    what,
+                    "any will do",
+                )?;
                 Some((Some(write.event), question))
             })
         });

@@ -21,7 +21,8 @@ use crate::judge::{
 
 const STARTS: [WallTime; 2] = [WallTime::SIMULATION_START, SerialRun::SECOND_START];
 
-/// Replaces those masks of an output with `{now}`, and narrows each mask to the part of its word that varies. Returns the fields whose times remain masked.
+/// Replaces those masks of an output with `{now}`, and narrows each mask to the part of its word that varies. Returns the fields
+/// whose times remain masked.
 pub(super) fn add(
     cause: &mut CausedOutput,
     layout: &Layout,

@@ -481,6 +481,8 @@ fn a_key_stays_in_its_partition_if_it_has_one_without_faults() {
         let verdict = judge_with("", program, &ALL[..3], &format!("3; {}", send(3, partition)));
         assert_eq!(verdict.is_empty(), is_right, "{is_keyed}, {partition}: {verdict}");
     }
+    let passed_on = "4 tombstone; topic~bills key=key-49999>0; topic~bills key=key-49999>1";
+    assert_eq!(judge_with("", |record, _| send(record, record % 2), ALL, passed_on), "");
 }
 
 /// Returns the write of a record to a total of its key, which has had these records including it.
