@@ -279,15 +279,21 @@ fn the_records_around_an_unusual_one_are_owed_although_a_total_is_not_known() {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_program_with_state_gets_no_tick_if_an_unusual_record_stops_it() {
+fn a_program_with_state_may_neither_stop_at_an_unusual_record_nor_lose_another() {
     let project = Project::new(&[("main.py", PROGRAM)]);
-    let sample = SAMPLE.replacen("ORD-10482", "CUS-77310", 1);
-    let flags = ["--env=MODE=keeps_balances", "--records", &sample, "--pairs=0", "--only=unusual"];
-    let report = project.check(0, &[&flags[..], &["--verbose"]].concat());
-    assert_has(&report, &["✓ billing gets past a bad record", "outputs after unusual records"]);
-    let report =
-        project.check(1, &[&flags[..], &["--env=BUG=yes", "--expect=skips-malformed"]].concat());
-    assert_has(&report, &["✗ billing stops at a bad record", "an unusual record"]);
+    let sample = r#"{"topic": "orders", "key": "CUS-77310", "payload": {"id": "ORD-10482", "customer": "CUS-77310", "amount": 25}}"#;
+    for (flags, code, shown) in [
+        ("--env=SENDS=yes", 0, "✓ billing loses nothing"),
+        ("--env=EXITS=yes", 1, "✗ billing stops at a bad record"),
+        ("--env=BUG=yes", 1, "table balances in books.db: lost"),
+        ("--env=BUG=yes --env=SENDS=yes", 1, "POST payments/charges: lost"),
+    ] {
+        let all =
+            format!("--env=MODE=keeps_balances --only=unusual --expect=skips-malformed {flags}");
+        let flags =
+            ["--records", sample, "--pairs=0", "--fail-fast"].into_iter().chain(all.split(' '));
+        assert_has(&project.check(code, &Vec::from_iter(flags)), &[shown]);
+    }
 }
 
 #[test]

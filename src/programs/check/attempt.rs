@@ -294,7 +294,9 @@ impl Attempt {
     fn leaves_open(&self, Question { outputs, .. }: &Question) -> bool {
         let is_of_totals =
             !outputs.is_empty() && outputs.iter().all(|output| self.stage.is_total(output));
-        self.shows_only_stalls() || (self.round().obscures_totals(&self.stage) && is_of_totals)
+        self.shows_only_stalls()
+            || (self.round().obscures_totals(&self.stage)
+                && (is_of_totals || self.stage.is_stateful()))
     }
 
     /// True if the last round has obscured all outputs.

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use retrial_history::{Setup, Standing};
 use retrial_host::{Deadline, TRAINING_RECORDS, keys_and_partitions, setup_of};
 use retrial_plan::{
-    End, Expectation, Guarantee, Occasion, Plan, Span, Start, TextTemplate, TopicPlan,
+    End, Expectation, Guarantee, Occasion, Plan, ProducerPlan, Span, Start, TextTemplate, TopicPlan,
 };
 use retrial_trial::without_faults;
 use retrial_types::SortedSet;
@@ -248,9 +248,19 @@ impl Stage {
         known.any(|it| matches!(it.standing, Standing::Judged { has_totals: true, .. }))
     }
 
-    /// True if an unusual record may change any output that the other records owe, and not only totals.
+    /// True if an unusual record may change any output that the other records owe, and not only totals. It is made from a further
+    /// number, so an output that follows the history of one key is safe unless keys recur there.
     pub fn depends_on_unusual(&self) -> bool {
-        self.is_stateful() || self.plan.final_states().next().is_some()
+        let have_recurring_keys = |(name, producer): (&String, &ProducerPlan)| {
+            let all =
+                keys_and_partitions(&self.plan, name, 2 * producer.records, 1).unwrap_or_default();
+            let (planned, further) = all.split_at(all.len() / 2);
+            further.iter().any(|key| planned.contains(key))
+        };
+        let mut simulated =
+            self.plan.producers.iter().filter(|(_, producer)| !producer.is_program());
+        self.plan.final_states().next().is_some()
+            || (self.is_stateful() && simulated.any(have_recurring_keys))
     }
 
     /// True if records beyond those of the serial run can be judged.

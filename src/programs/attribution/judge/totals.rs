@@ -20,7 +20,7 @@ use crate::{
         ids::InputIndex,
         items::{Item, columns, payload, without_indices},
         kept,
-        ledger::{DELETED, Write},
+        ledger::{DELETED, Input, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
         spec::{Destination, Entry, Version},
@@ -112,20 +112,10 @@ impl<'t> Totals<'t> {
             let what = "its total is known only for the producers' `records`. Let the `send` steps send exactly those";
             return vec![Finding::new(None, what, None)];
         }
-        // An unusual record may add anything, and so hide a loss too. Unlike an unknown total, a question leaves the violations at
-        // other outputs standing.
-        let is_obscured = destination.has_totals()
-            && self.extras().any(|work| ledger.defect(work) == Some(Unusual));
-        let obscured = |deviation| Finding {
-            deviation: Some(deviation),
-            ..Finding::of_bad_record("an unusual record may have changed the total", None)
-        };
+        let is_obscured = self.unusual().next().is_some();
         let compare = |excused: &BTreeSet<&Class>| match &destination.entries {
-            entries if is_obscured => {
-                let named = entries.is_none().then(|| self.leftovers()).into_iter().flatten();
-                named.chain([Deviation::Shortfall, Deviation::Excess].map(obscured)).collect()
-            }
             Some(entries) => self.compare_entries(entries, excused),
+            None if is_obscured => self.leftovers(),
             None => self.leftovers().into_iter().chain(self.count(excused)).collect(),
         };
         // What differs only if rejected records owe their shares is a question.
@@ -148,7 +138,38 @@ impl<'t> Totals<'t> {
         {
             findings.retain(|finding| !matches!(finding.unless, Some(Excuse::BadRecord)));
         }
+        // An unusual record may add anything, and so hide a loss too. Unlike an unknown total, a question leaves the violations at
+        // other outputs standing.
+        if is_obscured && destination.asked.is_none() {
+            findings.extend([Deviation::Shortfall, Deviation::Excess].map(|deviation| Finding {
+                deviation: Some(deviation),
+                ..Finding::of_bad_record("an unusual record may have changed the total", None)
+            }));
+        }
         findings
+    }
+
+    /// Returns the unusual records, if there are totals that they may have changed.
+    fn unusual(&self) -> impl Iterator<Item = &Input> {
+        let (ledger, has_totals) = (self.judge.ledger, self.destination.has_totals());
+        let own =
+            self.extras().filter(move |work| has_totals && ledger.defect(*work) == Some(Unusual));
+        own.map(|work| &ledger.inputs[work])
+    }
+
+    /// True if an entry differs because a write is missing, whatever unusual records have done. It must have a name that all of its
+    /// own records have and none of those, such as an account.
+    fn lacks_write(&self, entry: &[Version], found: &Versions<'_>) -> bool {
+        let works = entry.iter().filter_map(|(by, _)| self.judge.work(by.as_ref()?));
+        let inputs = Vec::from_iter(works.map(|work| &self.judge.ledger.inputs[work]));
+        let mut names = inputs.iter().take(1).flat_map(|first| payload(&first.content));
+        found.len() < entry.len()
+            && names.any(|Field { value: name, .. }| {
+                name.parse::<f64>().is_err()
+                    && goal(entry).is_some_and(|all| all.values().any(|own| own.contains(&**name)))
+                    && inputs.iter().all(|input| input.has_value(name))
+                    && !self.unusual().any(|input| input.has_value(name))
+            })
     }
 
     /// Returns the inputs that the serial run does not have.
@@ -387,7 +408,11 @@ impl<'t> Totals<'t> {
     fn compare_entries(&self, entries: &[Entry], excused: &BTreeSet<&Class>) -> Vec<Finding> {
         let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
         let (unspecified, mut findings) = (self.unspecified(), Vec::new());
-        let (mut pairs, further) = self.pair(entries);
+        let (mut pairs, mut further) = self.pair(entries);
+        if self.unusual().next().is_some() {
+            pairs.retain(|(entry, found)| self.lacks_write(entry, found));
+            further.clear();
+        }
         pairs.retain(|(entry, found)| last(found) != goal(entry));
         for (entry, found) in pairs {
             // A repeated or an excused record shifts the elements of a list, so an explanation takes that as one value.
