@@ -10,6 +10,7 @@ use crate::{
     judge::{
         declared::{Declared, is_removal},
         doubtful::{Doubt, doubtful},
+        kept,
         ledger::Origin,
         shares::Withheld,
         spec::Destination,
@@ -46,8 +47,9 @@ impl Subject {
             .values()
             .filter(|destination| destination.asked.is_some() == are_asked);
         let all = destinations.flat_map(|destination| {
-            let findings = Totals { judge, name: &self.name, destination, logs, sent }.compare();
-            findings.into_iter().map(move |finding| (destination, finding))
+            let totals = Totals { judge, name: &self.name, destination, logs, sent };
+            let findings = totals.compare().into_iter().chain(kept::check(&totals));
+            findings.map(move |finding| (destination, finding))
         });
         all.collect()
     }

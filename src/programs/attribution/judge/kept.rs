@@ -2,40 +2,12 @@
 //!
 //! Such a value is masked, so the final value of the entry does not show that it was replaced.
 
-use std::collections::BTreeSet;
-
-use retrial_history::{Change, Deviation};
+use retrial_history::Deviation;
 
 use crate::judge::{
-    ledger::{Ledger, Write},
-    spec::Destination,
     template::is_null,
     totals::{Finding, Totals},
 };
-
-/// Returns the fields with such a value that later records of a serial run leave as they are. A rounded time stays by chance.
-pub(crate) fn fields(destination: &Destination, ledger: &Ledger) -> BTreeSet<String> {
-    let contents = destination.templates.iter().filter(|_| destination.entries.is_some());
-    let masked = contents.flat_map(|cause| &cause.content).filter(|(_, pattern)| {
-        pattern.contains("{$") || (pattern.contains("{kept:") && !pattern.contains('~'))
-    });
-    let mut names = BTreeSet::from_iter(masked.map(|(name, _)| name.clone()));
-    names.retain(|name| {
-        let updates = ledger.writes_to(&destination.name).filter_map(|new| {
-            let old = &ledger.writes[new.previous?];
-            Some((value(old, name)? == value(new, name)?, old.during != new.during))
-        });
-        let updates = Vec::from_iter(updates);
-        updates.iter().all(|(is_kept, _)| *is_kept) && updates.iter().any(|(_, is_later)| *is_later)
-    });
-    names
-}
-
-fn value<'w>(write: &'w Write, name: &str) -> Option<&'w str> {
-    let field = write.output.content.fields.iter().find(|field| *field.name == *name)?;
-    (matches!(write.output.change, Change::Set(_)) && !is_null(&field.value))
-        .then_some(&field.value)
-}
 
 /// Describes a write that replaces such a value, unless it repeats the work of the record that sets it. That may be intended.
 pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
@@ -49,7 +21,7 @@ pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
             let setter = &judge.ledger.inputs[judge.work(setter.as_ref()?)?];
             // An entry that the serial run removes may get a new value afterwards.
             let is_removed = entry.iter().any(|(_, fields)| fields.is_none());
-            let values = found.iter().map(|(write, fields)| (*write, *fields, value(write, name)));
+            let values = found.iter().map(|(write, fields)| (*write, *fields, write.value(name)));
             let values = Vec::from_iter(values.filter(|(.., own)| is_removed || own.is_some()));
             values.windows(2).filter(|_| setter.receipts.len() < 2).find_map(|pair| {
                 let [(.., before), (new, fields, after)] = [pair[0], pair[1]];

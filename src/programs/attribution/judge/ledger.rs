@@ -19,6 +19,7 @@ use crate::{
     judge::{
         ids::{Ids, InputIndex, Slots, slots},
         items::{Item, Layout, is_masked, payload, without_indices},
+        template::is_null,
     },
     recording::{Fact, FinalLogs, Observation},
 };
@@ -210,6 +211,13 @@ impl Write {
     /// Returns how often it exists.
     pub fn copies(&self, logs: &FinalLogs) -> usize {
         self.output.record.as_ref().map_or(1, |record| logs.copies(record))
+    }
+
+    /// Returns the value to which it sets a field of its entry, unless that is null.
+    pub fn value(&self, name: &str) -> Option<&str> {
+        let field = self.output.content.fields.iter().find(|field| *field.name == *name)?;
+        (matches!(self.output.change, Change::Set(_)) && !is_null(&field.value))
+            .then_some(&field.value)
     }
 
     /// Returns those of a record that has both.

@@ -3,22 +3,14 @@
 //! All records of a sample have the same amount, so a serial run cannot tell a price from a constant. That matters for an unusual record:
 //! if it has no amount and is charged the usual price, that is left from the record before. So one run varies each field in turn.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
-
 use retrial_plan::Plan;
 
 use crate::judge::{
     items::payload,
     serial::SerialRun,
-    spec::Spec,
+    spec::{Sources, Spec},
     template::{Fields, differences},
 };
-
-/// By sample, destination and field, the fields of the record that change it.
-pub(crate) type Sources = BTreeMap<(String, Arc<str>, String), BTreeSet<String>>;
 
 impl Spec {
     /// Takes the sources from a serial run, unless it has them. The first and the last record of each sample must be as usual, and each

@@ -22,10 +22,8 @@ use crate::judge::{
     declared::Declared,
     ids::{Ids, InputIndex, Time, TimeFormat, is_time},
     items::{Item, Layout, is_masked},
-    kept,
-    ledger::{DELETED, Write},
+    ledger::{DELETED, Ledger, Write},
     serial::{Class, Observed, SerialRun, topic_of},
-    sources::Sources,
     template::{self, Fields, Known, MASKED, Template, contrast, differences, quoted},
 };
 
@@ -110,7 +108,7 @@ pub(crate) struct Destination {
     pub broadcasts: BTreeMap<Class, BTreeSet<i32>>,
     /// See [`SerialRun::partitions`].
     pub partitions: BTreeMap<Arc<str>, i32>,
-    /// See [`kept::fields`].
+    /// See [`Destination::kept_fields`].
     pub kept: BTreeSet<String>,
     /// See [`Destination::is_mostly_unchanged`].
     is_unchanged: bool,
@@ -141,6 +139,9 @@ pub(crate) struct SerialOutput {
     /// Its fields as they are compared. Long values are abridged.
     pub fields: Fields,
 }
+
+/// By sample, destination and field, the fields of the record that change it.
+pub(crate) type Sources = BTreeMap<(String, Arc<str>, String), BTreeSet<String>>;
 
 /// A value of an entry in the serial run, with its input. `None` stands for a removal.
 pub(crate) type Version = (Option<Class>, Option<Fields>);
@@ -721,7 +722,7 @@ impl Destination {
         self.unproven_retry = run.unproven_retry(&self.name);
         self.broadcasts = run.broadcasts(&self.name, plan);
         self.partitions = run.partitions(&self.name);
-        self.kept = kept::fields(self, &run.ledger);
+        self.kept = self.kept_fields(&run.ledger);
         let gone = self.templates.iter().enumerate().filter_map(|(index, cause)| {
             let has_sample =
                 cause.sample.as_ref().is_none_or(|sample| run.samples.contains(sample));
@@ -909,6 +910,26 @@ impl Destination {
         });
         self.initial = initial.into_iter().filter_map(|mut versions| versions.pop()?.1).collect();
         (self.entries, self.shares) = (Some(entries), shares);
+    }
+
+    /// Returns the fields with a time or a generated id that later records of a serial run leave as they are. A rounded time stays by
+    /// chance.
+    fn kept_fields(&self, ledger: &Ledger) -> BTreeSet<String> {
+        let contents = self.templates.iter().filter(|_| self.entries.is_some());
+        let masked = contents.flat_map(|cause| &cause.content).filter(|(_, pattern)| {
+            pattern.contains("{$") || (pattern.contains("{kept:") && !pattern.contains('~'))
+        });
+        let mut names = BTreeSet::from_iter(masked.map(|(name, _)| name.clone()));
+        names.retain(|name| {
+            let updates = ledger.writes_to(&self.name).filter_map(|new| {
+                let old = &ledger.writes[new.previous?];
+                Some((old.value(name)? == new.value(name)?, old.during != new.during))
+            });
+            let updates = Vec::from_iter(updates);
+            updates.iter().all(|(is_kept, _)| *is_kept)
+                && updates.iter().any(|(_, is_later)| *is_later)
+        });
+        names
     }
 
     /// Returns the fields of an output that belongs to no known input, as they are compared; `None` unless a template matches.

@@ -19,7 +19,6 @@ use crate::{
         doubtful::Doubt,
         ids::InputIndex,
         items::{Item, columns, payload, without_indices},
-        kept,
         ledger::{DELETED, Input, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
@@ -132,7 +131,6 @@ impl<'t> Totals<'t> {
                 .for_each(|own| own.unless = Some(Excuse::Rejection(Arc::clone(by))));
             findings.extend(lenient);
         }
-        findings.extend(kept::check(self));
         if destination.asked.is_some()
             || Doubt::OfBadRecord.is_waived(self.judge, &destination.name)
         {
