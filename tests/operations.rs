@@ -317,6 +317,19 @@ fn a_partition_returns_while_its_error_is_being_retried() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_record_that_is_stored_for_a_late_retry_has_no_dead_letter_and_no_duplicate() {
+    for (place, name) in [("topic", "topic jobs"), ("table", "table jobs in jobs.db")] {
+        let flags = format!("--only=error --env=IN={place} --env=DELAY=120");
+        let (report, permit) = (check("defers", 1, &flags), format!("permit.\"{name}\""));
+        assert_has(&report, &[&format!("waive.\"further writes to {name}\"")]);
+        assert!(!report.contains(&permit) && !report.contains("duplicates work"), "{report}");
+        let report = check("defers", 1, &format!("{flags} --env=BUG=yes"));
+        assert_has(&report, &["lacks its usual output at POST payments/charges", &permit]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn an_operator_is_told_of_a_paused_partition_and_of_settings_but_not_of_code() {
     let flags = "--pairs=0 --only=error --fail-fast --env=BUG=yes";
     let own = check_in(&Project::new(&[("main.py", PROGRAM)]), "pauses", 1, flags);

@@ -6,6 +6,7 @@ mod outputs;
 mod patches;
 mod pipeline;
 mod questions;
+mod retried;
 mod review;
 mod subject;
 mod trial;

@@ -28,8 +28,8 @@ use crate::{
 pub enum Awaited {
     /// An output of a complete input, whose waiver is proposed.
     Asked,
-    /// The removal of an entry, such as a row of an outbox. A sweeper may yet send what that has.
-    Removal,
+    /// What a sweeper may yet do: remove an entry, such as a row of an outbox, or complete a record that has a proposed dead letter.
+    Retry,
 }
 
 impl Subject {
@@ -73,8 +73,9 @@ impl Subject {
     pub(super) fn awaited(&self, logs: &FinalLogs) -> Option<Awaited> {
         let mut left = self.ledger.writes.iter().filter(|write| write.next.is_none());
         if left.any(|write| self.spec.must_remove(write) && propose::looks_like_work(&write.output))
+            || self.may_retry(logs)
         {
-            return Some(Awaited::Removal);
+            return Some(Awaited::Retry);
         } else if self.spec.required().count() == self.spec.destinations.len() {
             return None;
         }

@@ -164,6 +164,7 @@ impl Attribution {
 
     /// Returns what follows once all inputs and outputs are known.
     pub fn finish(&mut self, logs: &FinalLogs) -> Vec<Derived> {
+        self.subjects.iter_mut().for_each(|subject| subject.withdraw_dead_letters(logs));
         for index in 0..self.subjects.len() {
             let own = &self.subjects[index];
             let mut others = self.subjects.iter().filter(|other| other.name != own.name);

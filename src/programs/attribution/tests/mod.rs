@@ -659,6 +659,27 @@ fn a_proposal_that_matters_is_a_question_and_its_answer_settles_it() {
     );
 }
 
+/// A proposal causes no violation, and the answer to its question excuses no loss.
+#[test]
+fn a_copy_is_no_dead_letter_if_its_delivery_goes_on_to_complete_the_record() {
+    let charge = "POST value.id=order-3 value.state=paid value.at=1";
+    let answer = |lines: &str, rest: &str| judge_with(lines, CHARGE, &[0, 1, 2], rest);
+    for (name, copy, done) in [
+        ("spool", "spool id=order-3 n=3 sku=lamp", ""),
+        ("topic retry", "topic~retry id=order-3 n=3 sku=lamp", ""),
+        ("jobs", "jobs/1 id=order-3 n=3 sku=lamp", "jobs/1 id=order-3 n=3 sku=lamp done=true"),
+    ] {
+        let (lost, permit) = (format!("3; fault; {copy}"), format!("permit.\"{name}\""));
+        let retried = format!("{lost}; {charge}; {done}");
+        let waiver = format!(r#"waive."further writes to {name}" = "they do no harm""#);
+        assert_eq!(answer("", &retried), waiver);
+        assert_eq!(answer(&waiver, &retried), "");
+        assert!(answer(&waiver, &lost).starts_with(&permit));
+        assert!(answer("", &format!("{lost}; 3; {charge}")).starts_with(&permit));
+        assert!(answer("", &format!("3; fault; {charge}; {copy}")).starts_with(&permit));
+    }
+}
+
 #[test]
 fn a_saved_contract_shows_what_an_edit_has_changed() {
     let program: Program = |i, now| format!("{}; mail order=order-{i}", CHARGE(i, now));

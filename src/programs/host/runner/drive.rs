@@ -395,7 +395,7 @@ impl Hosted<'_> {
     }
 
     /// True while outputs may come that no record is known to wait for: at the end of a serial run, for as long after a
-    /// trial if one with a proposed waiver is missing, and until the idle timeout if a total is short or an entry is left over.
+    /// trial if one with a proposed waiver is missing, and until the idle timeout if a total is short or a retry may follow.
     fn awaits_outputs(&self) -> bool {
         let now = self.world.now();
         let [input, output, progress] = self.progress.with_timelines(|it| {
@@ -410,7 +410,7 @@ impl Hosted<'_> {
         now < input + self.real.tail
             || (now < input + super::serial::TAIL && awaited().is_some())
             || (now < progress + self.plan.idle_timeout()
-                && (self.is_short() || awaited() == Some(Awaited::Removal)))
+                && (self.is_short() || awaited() == Some(Awaited::Retry)))
     }
 
     /// Returns how the totals differ from the serial runs so far.
