@@ -13,6 +13,7 @@ use crate::{
     judge::{
         Judge, Reading,
         alternatives::{has_subtree, is_copy, locate},
+        doubtful::Doubt,
         expected,
         ids::InputIndex,
         items::{Item, columns, payload, without_indices},
@@ -48,6 +49,14 @@ pub(super) fn assume(
         }
     }
     assumptions
+}
+
+/// True if the contract waives further writes to a destination that records do not usually reach. A copy there completes no record.
+pub(super) fn is_retry_store(judge: &Judge<'_>, name: &str) -> bool {
+    let setup = &judge.spec.setup;
+    !setup.contract.waive.is_empty()
+        && setup.contract.waive.contains_key(&Doubt::Further.waiver(name))
+        && setup.select(Some(name)).next().is_none()
 }
 
 /// An item that does not count for the input whose id it has.
@@ -145,7 +154,10 @@ impl Unmatched<'_> {
             when: Occasion::Fault,
             reason: reason.into(),
         };
-        if hint(output).is_some() || spec.setup.contract.waiver(&output.destination).is_some() {
+        if hint(output).is_some()
+            || spec.setup.contract.waiver(&output.destination).is_some()
+            || is_retry_store(judge, &output.destination)
+        {
             return Vec::new();
         }
         // What the record reaches anyway, such as an audit topic or an inbox, is not looked at when it fails.

@@ -1,40 +1,54 @@
-//! Withdraws the proposal that an output is a dead letter, if the program went on to complete its record.
+//! Judges a copy of a record that may be for a retry: in a table, a file, or a topic that the program reads outside of its group.
 //!
-//! Such a copy was made for a retry: in a table, a file, or a topic that the program reads outside of its group. Counted as a dead
-//! letter, it would be a duplicate that only the proposal has caused. Its patch would also excuse every record that a retry loses.
-//! Without the proposal, the write is judged by the contract as it is, so it is a question about a further write.
+//! Unless the contract lists its destination, such a copy is proposed as a dead letter. If the record has its usual outputs too, that
+//! would be a duplicate that only the proposal has caused, so the checkers do not count it. If they follow the copy, it was for a retry.
+//! The proposal is then withdrawn, because its patch would excuse every record that a retry loses, and the copy is a further write.
 
-use retrial_history::ProgramEvent;
+use retrial_history::{Change, ProgramEvent};
 
-use super::subject::Subject;
-use crate::{judge::ledger::Match, recording::FinalLogs};
+use super::{patches::is_retry_store, subject::Subject};
+use crate::{
+    judge::ledger::{Match, Write},
+    recording::FinalLogs,
+};
 
 impl Subject {
     pub(super) fn withdraw_dead_letters(&mut self, logs: &FinalLogs) {
         let proposed = self.proposed_dead_letters(logs);
-        let retried = proposed.filter(|(index, copy)| self.is_retried(*index, *copy, logs));
-        for (index, matched) in Vec::from_iter(retried) {
+        let completed = proposed
+            .filter_map(|(index, copy)| Some((index, copy, self.is_retried(index, copy, logs)?)));
+        for (index, matched @ Match { work, effect, .. }, is_retried) in Vec::from_iter(completed) {
             let write = &mut self.ledger.writes[index];
-            write.matches.retain(|other| *other != matched);
-            write.assumptions.retain(|assumed| assumed.work != matched.work);
             let (event, record) = (write.event, write.output.record.clone());
-            self.ledger.inputs[matched.work].diverted_to = None;
-            match record {
-                // A record in a log cannot be retracted.
-                Some(copy) => {
-                    *self.ledger.inputs[matched.work].counts.entry(matched.effect).or_insert(1) -=
-                        1;
-                    self.emit_about(matched, event, |of| ProgramEvent::Forwarded { of, copy });
-                }
-                None => self.retract(index, matched),
+            if is_retried {
+                write.matches.retain(|other| *other != matched);
+                write.assumptions.retain(|assumed| assumed.work != work);
+                let input = &mut self.ledger.inputs[work];
+                input.counts.entry(effect).and_modify(|count| *count -= 1);
+                input.diverted_to = None;
             }
+            self.emit_about(matched, event, |of| match record {
+                // A record in a log cannot be retracted.
+                Some(copy) => ProgramEvent::Forwarded { of, copy },
+                None => ProgramEvent::Retracted { effect, of },
+            });
         }
     }
 
-    /// True if a record that is owed has only a proposed dead letter so far.
+    /// True if a record that is owed has a proposed dead letter, or a copy where further writes are waived. A timer may yet complete
+    /// that record, or repeat its work.
     pub(super) fn may_retry(&self, logs: &FinalLogs) -> bool {
-        let mut works = self.proposed_dead_letters(logs).map(|(_, matched)| matched.work);
-        works.any(|work| !self.ledger.is_waived(work) && self.judge().lacks_effect(work))
+        let (judge, is_owed) = (self.judge(), |work| !self.ledger.is_waived(work));
+        let is_waived_copy = |write: &Write| {
+            let (name, content) = (&write.output.destination, &write.output.content);
+            let mut works = std::iter::once_with(|| self.ledger.named_in(content)).flatten();
+            is_retry_store(&judge, name)
+                && write.next.is_none()
+                && !matches!(write.output.change, Change::Delete(_))
+                && works.any(|work| is_owed(work) && judge.has_copy(write, work))
+        };
+        self.proposed_dead_letters(logs).any(|(_, matched)| is_owed(matched.work))
+            || self.ledger.writes.iter().any(is_waived_copy)
     }
 
     /// Returns the existing writes that count as a dead letter only under a proposed patch, each by its index.
@@ -54,9 +68,9 @@ impl Subject {
         })
     }
 
-    /// True if the delivery that has made a write has then completed its record. A redelivery shows nothing, because a crash causes
-    /// one after a real dead letter too.
-    fn is_retried(&self, index: usize, copy: Match, logs: &FinalLogs) -> bool {
+    /// True if the delivery that has made a write has then completed its record; `None` unless that has its usual outputs. A
+    /// redelivery shows nothing, because a crash causes one after a real dead letter too.
+    fn is_retried(&self, index: usize, copy: Match, logs: &FinalLogs) -> Option<bool> {
         let writes = &self.ledger.writes;
         // A row may be marked as done after the retry.
         let created = std::iter::successors(Some(index), |own| writes[*own].previous).last();
@@ -69,6 +83,7 @@ impl Subject {
             })
         };
         let usual = self.spec.owed(&self.judge().class(copy.work)).into_iter().map(follows);
-        usual.collect::<Option<Vec<_>>>().is_some_and(|all| all.contains(&true))
+        let usual = usual.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())?;
+        Some(usual.contains(&true))
     }
 }

@@ -674,9 +674,27 @@ fn a_copy_is_no_dead_letter_if_its_delivery_goes_on_to_complete_the_record() {
         let waiver = format!(r#"waive."further writes to {name}" = "they do no harm""#);
         assert_eq!(answer("", &retried), waiver);
         assert_eq!(answer(&waiver, &retried), "");
-        assert!(answer(&waiver, &lost).starts_with(&permit));
+        assert!(answer("", &lost).starts_with(&permit));
+        assert_eq!(answer(&waiver, &lost), "lost 3");
         assert!(answer("", &format!("{lost}; 3; {charge}")).starts_with(&permit));
         assert!(answer("", &format!("3; fault; {charge}; {copy}")).starts_with(&permit));
+    }
+}
+
+/// A write has succeeded without a response, so the retry has nothing left to do.
+#[test]
+fn a_proposed_dead_letter_is_no_duplicate_of_the_usual_output_before_it() {
+    let rest = "3; POST value.id=order-3 value.state=paid value.at=1; fault; spool id=order-3 n=3 sku=lamp";
+    for (lines, expected) in [("", 0), ("permit.spool = { reason = 'a dead letter' }", 1)] {
+        let plan = plan(&format!("[contract.billing]\n{lines}"));
+        let spec = Arc::new(spec(&proposal(&plan, CHARGE).contract, CHARGE));
+        let events = fold(&plan, Some(&spec), &(steps(CHARGE, &[0, 1, 2], 400) + rest));
+        let changes = events.iter().map(|event| match event {
+            ProgramEvent::Observed { effect, .. } if *effect == spec.alternative() => 1,
+            ProgramEvent::Retracted { effect, .. } if *effect == spec.alternative() => -1,
+            _ => 0,
+        });
+        assert_eq!(changes.sum::<i32>(), expected, "{lines}");
     }
 }
 
