@@ -4,7 +4,7 @@ use std::{cell::OnceCell, ops::Range, sync::Arc, time::Duration};
 
 use retrial_history::{EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, TrialEvent};
 use retrial_host::run_observed;
-use retrial_plan::{Action, End, EventName, Expectation, Guarantee, Plan, Span, Trigger};
+use retrial_plan::{Action, End, EventName, Expectation, Guarantee, Plan, Span, Trigger, Untested};
 use retrial_report::Notices;
 use retrial_search::{Anomaly, Find};
 use retrial_trial::ActKind;
@@ -290,13 +290,16 @@ impl Attempt {
         all
     }
 
-    /// True if a question is only about outputs that the last round has obscured. Its owner could not answer that either.
-    fn leaves_open(&self, Question { outputs, .. }: &Question) -> bool {
-        let is_of_totals =
-            !outputs.is_empty() && outputs.iter().all(|output| self.stage.is_total(output));
+    /// True if a question is only about what the last round's unusual records have made of a total or of other state. Its owner
+    /// could not answer that either.
+    fn leaves_open(&self, question: &Question) -> bool {
+        let is_obscured = |output: &str| {
+            (self.stage.is_total(output) || self.stage.is_stateful())
+                && question.is_answered_by_waiver_of(Untested::OfBadRecords(output))
+        };
         self.shows_only_stalls()
             || (self.round().obscures_totals(&self.stage)
-                && (is_of_totals || self.stage.is_stateful()))
+                && question.outputs.iter().any(|output| is_obscured(output)))
     }
 
     /// True if the last round has obscured all outputs.

@@ -189,6 +189,11 @@ impl Question {
         format!("waive.{name:?} = {reason:?}")
     }
 
+    /// True if its answer waives this name.
+    pub fn is_answered_by_waiver_of(&self, name: impl fmt::Display) -> bool {
+        self.answer.starts_with(Question::waiver(&name.to_string(), "").trim_end_matches('"'))
+    }
+
     /// True if it concerns this kind of violation, at all outputs or at this one.
     pub fn concerns(&self, how: Deviation, output: Option<&str>) -> bool {
         self.about.is_none_or(|about| about == how)
