@@ -287,12 +287,31 @@ fn a_program_with_state_may_neither_stop_at_an_unusual_record_nor_lose_another()
         ("--env=EXITS=yes", 1, "✗ billing stops at a bad record"),
         ("--env=BUG=yes", 1, "table balances in books.db: lost"),
         ("--env=BUG=yes --env=SENDS=yes", 1, "POST payments/charges: lost"),
+        ("--env=BUG=yes --env=FORWARDS=yes", 1, "lacks its usual output at table balances"),
     ] {
         let all =
             format!("--env=MODE=keeps_balances --only=unusual --expect=skips-malformed {flags}");
         let flags =
             ["--records", sample, "--pairs=0", "--fail-fast"].into_iter().chain(all.split(' '));
         assert_has(&project.check(code, &Vec::from_iter(flags)), &[shown]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_total_must_grow_with_the_records_that_follow_an_unusual_one() {
+    for (flags, code, shown) in [
+        ("--env=AFTER=none", 0, "✓ billing loses nothing"),
+        ("--env=AFTER=debits", 0, "✓ billing loses nothing"),
+        ("--env=AFTER=stops", 1, "balance has not reached"),
+        ("--env=AFTER=resets", 1, "balance has not reached"),
+        ("--env=AFTER=none --env=PINGS=yes", 0, "✓ billing loses nothing"),
+        ("--env=AFTER=stops --env=PINGS=yes", 1, "POST payments/charges: lost"),
+    ] {
+        assert_has(
+            &check("sums_up", code, &format!("--only=unusual --fail-fast {flags}")),
+            &[shown],
+        );
     }
 }
 
@@ -325,6 +344,23 @@ fn a_record_that_is_stored_for_a_late_retry_has_no_dead_letter_and_no_duplicate(
         assert!(!report.contains(&permit) && !report.contains("duplicates work"), "{report}");
         let report = check("defers", 1, &format!("{flags} --env=BUG=yes"));
         assert_has(&report, &["lacks its usual output at POST payments/charges", &permit]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_waiver_for_a_store_of_retries_excuses_neither_a_loss_nor_a_late_repetition() {
+    let project = Project::new(&[("main.py", PROGRAM)]);
+    let waiver =
+        r#"--set=contract.billing.waive={"further writes to table jobs in jobs.db"="retries"}"#;
+    let flags = "--env=MODE=defers --env=IN=table --env=DELAY=60 --pairs=0 --only=error --expect=exactly-once --fail-fast";
+    for (variant, code, shown) in [
+        ("--env=BUG=no", 0, "✓ billing duplicates nothing"),
+        ("--env=BUG=yes", 1, "✗ billing loses work"),
+        ("--env=REPEATS=yes", 1, "✗ billing duplicates work"),
+    ] {
+        let all = flags.split(' ').chain(["--records", SAMPLE, waiver, variant]);
+        assert_has(&project.check(code, &Vec::from_iter(all)), &[shown]);
     }
 }
 

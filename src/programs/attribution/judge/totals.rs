@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
     judge::{
-        Judge,
+        Judge, bounds,
         declared::is_empty_batch,
         doubtful::Doubt,
         ids::InputIndex,
@@ -139,6 +139,9 @@ impl<'t> Totals<'t> {
         // An unusual record may add anything, and so hide a loss too. Unlike an unknown total, a question leaves the violations at
         // other outputs standing.
         if is_obscured && destination.asked.is_none() {
+            if findings.iter().all(|finding| finding.unless.is_some()) {
+                findings.extend(bounds::check(self, &excused));
+            }
             findings.extend([Deviation::Shortfall, Deviation::Excess].map(|deviation| Finding {
                 deviation: Some(deviation),
                 ..Finding::of_bad_record("an unusual record may have changed the total", None)
