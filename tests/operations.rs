@@ -299,20 +299,37 @@ fn a_program_with_state_may_neither_stop_at_an_unusual_record_nor_lose_another()
 
 #[test]
 #[ignore = "needs Python"]
-fn a_total_must_grow_with_the_records_that_follow_an_unusual_one() {
+fn a_total_that_does_not_grow_with_the_records_after_an_unusual_one_is_a_question() {
     for (flags, code, shown) in [
         ("--env=AFTER=none", 0, "✓ billing loses nothing"),
         ("--env=AFTER=debits", 0, "✓ billing loses nothing"),
         ("--env=AFTER=stops", 1, "balance has not reached"),
         ("--env=AFTER=resets", 1, "balance has not reached"),
         ("--env=AFTER=none --env=PINGS=yes", 0, "✓ billing loses nothing"),
-        ("--env=AFTER=stops --env=PINGS=yes", 1, "POST payments/charges: lost"),
+        ("--env=AFTER=stops --env=PINGS=yes", 1, "growth of POST payments/charges"),
     ] {
-        assert_has(
-            &check("sums_up", code, &format!("--only=unusual --fail-fast {flags}")),
-            &[shown],
-        );
+        assert_has(&check("sums_up", code, &format!("--only=unusual {flags}")), &[shown]);
     }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_total_may_have_a_limit_that_only_an_unusual_record_reaches() {
+    let project = Project::new(&[("main.py", PROGRAM)]);
+    let flags = [
+        "--env=MODE=sums_up",
+        "--env=LIMIT=1000000",
+        "--pairs=0",
+        "--only=unusual",
+        "--records",
+        SAMPLE,
+    ];
+    let name = r#""growth of table books in books.db after unusual records""#;
+    let report = project.check(1, &flags);
+    assert_has(&report, &[&format!("waive.{name}"), "1 question to answer"]);
+    assert!(!report.contains('✗'), "{report}");
+    let waiver = format!("--set=contract.billing.waive={{{name}='it has a limit'}}");
+    project.check(0, &[&flags[..], &[&waiver]].concat());
 }
 
 #[test]

@@ -334,6 +334,8 @@ pub enum Untested<'n> {
     Unexpected(&'n str),
     /// What it writes to this output for a record that is malformed or unusual, or lacks its key or value.
     OfBadRecords(&'n str),
+    /// Whether a total in this output still grows with each record after unusual ones.
+    Growth(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),
     /// The order among the records that one input causes in this topic.
@@ -379,6 +381,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::AfterAlternative(output) => {
                 write!(f, "further writes to {output} after an alternative")
             }
+            Untested::Growth(output) => write!(f, "growth of {output} after unusual records"),
             Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use retrial_history::{Change, Deviation, Medium, Output, ProgramEvent, Question, Uncertainty};
+use retrial_plan::Untested;
 
 use super::subject::{Role, Subject};
 use crate::{
     fold::questions::{Questions, rejection_line, waiver_line, waiver_question},
     judge::{
+        bounds,
         declared::{Declared, is_removal},
         doubtful::{Doubt, doubtful},
         kept,
@@ -48,7 +50,11 @@ impl Subject {
             .filter(|destination| destination.asked.is_some() == are_asked);
         let all = destinations.flat_map(|destination| {
             let totals = Totals { judge, name: &self.name, destination, logs, sent };
-            let findings = totals.compare().into_iter().chain(kept::check(&totals));
+            let mut findings = totals.compare();
+            if !are_asked && findings.iter().all(|finding| finding.unless.is_some()) {
+                findings.extend(bounds::check(&totals));
+            }
+            let findings = findings.into_iter().chain(kept::check(&totals));
             findings.map(move |finding| (destination, finding))
         });
         all.collect()
@@ -140,6 +146,10 @@ impl Subject {
                         }
                         Excuse::BadRecord => waiver_line(Doubt::OfBadRecord, &output),
                         Excuse::AfterAlternative => waiver_line(Doubt::AfterAlternative, &output),
+                        Excuse::Limit => Question::waiver(
+                            &Untested::Growth(&output).to_string(),
+                            "it has a limit, or is no sum",
+                        ),
                         Excuse::Rejection(by) => {
                             what = format!("{by} rejected a record for good, and {what}");
                             rejection_line(&by)

@@ -15,7 +15,7 @@ use super::{
     subject::{Derived, Role, Subject},
 };
 use crate::{
-    judge::{declared::Declared, ledger::Origin, spec::Spec},
+    judge::{declared::Declared, ledger::Origin, spec::Spec, totals::Excuse},
     propose::PlantedIds,
     recording::{Fact, FinalLogs, Observation},
 };
@@ -146,12 +146,13 @@ impl Attribution {
     pub fn deviations(&self, logs: &FinalLogs) -> Vec<Deviation> {
         let findings =
             self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
-        let certain = findings.filter(|(_, finding)| finding.unless.is_none());
+        // A total below its bound may only be late.
+        let awaited = findings.filter(|(_, own)| matches!(own.unless, None | Some(Excuse::Limit)));
         let withholds = self
             .subjects
             .iter()
             .any(|subject| !subject.withheld(logs, &self.topics, |_| Some(())).is_empty());
-        certain
+        awaited
             .filter_map(|(_, finding)| finding.deviation)
             .chain(withholds.then_some(Deviation::Excess))
             .collect()

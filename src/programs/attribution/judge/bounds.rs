@@ -1,26 +1,32 @@
 //! A lower bound for a total or a count to which unusual records have added unknown shares.
 //!
-//! If every record of the serial run moves a total in one direction, an unusual record can only move it further. No write has the share
-//! of a record that was sent after it. So from any moment on, the total must grow at least by the shares of the records that were sent
-//! since. A loss can still hide behind what unusual records add at the same time, so meeting the bound proves nothing.
+//! No write has the share of a record that was sent after it. So if every record of the serial run moves a sum in one direction, it must
+//! from any moment on grow at least by the shares of the records that were sent since. The serial run does not show that a total is a
+//! sum: it may be a mean, or have a limit that only unusual records reach. So a total below its bound is a question. A loss can hide
+//! behind what unusual records add at the same time, so meeting the bound proves nothing.
 
 use std::collections::BTreeSet;
 
-use retrial_history::Deviation;
+use retrial_history::{Deviation, EventId};
+use retrial_plan::Untested;
 
 use crate::judge::{
     ledger::Input,
     serial::Class,
     spec::{Entry, Version},
     template::{number, quoted},
-    totals::{Finding, Totals, Versions, goal},
+    totals::{Excuse, Finding, Totals, Versions, goal},
 };
 
 /// From here on, a double no longer changes by 1, and a 64-bit integer is about to overflow.
 const MAX_EXACT: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
 
-/// Describes a total that is below its bound. `excused` are the records whose shares may be missing.
-pub(crate) fn check(totals: &Totals<'_>, excused: &BTreeSet<&Class>) -> Option<Finding> {
+/// The least of the large numbers that unusual records have.
+const LARGE: f64 = i32::MAX as f64;
+
+/// Describes a total that is below its bound after unusual records.
+pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
+    totals.unusual().next()?;
     let Totals { judge, destination, .. } = *totals;
     let versions = destination.entries.iter().flatten().flatten().map(|(by, _)| by);
     let causes = versions.chain(destination.unnamed.values().flatten()).flatten();
@@ -32,12 +38,16 @@ pub(crate) fn check(totals: &Totals<'_>, excused: &BTreeSet<&Class>) -> Option<F
     let writes = judge.ledger.writes_to(&destination.name);
     let is_split =
         destination.is_local && BTreeSet::from_iter(writes.map(|write| &write.store)).len() > 1;
+    let waiver = Untested::Growth(&destination.name).to_string();
     if destination.hides_shares()
         || is_split
+        || judge.spec.setup.contract.waive.contains_key(&waiver)
         || others.any(|class| samples.contains(&class.sample(judge.plan)))
     {
         return None;
     }
+    let (mut excused, rejected) = totals.excused();
+    excused.extend(rejected.into_keys());
     let bounds = Bounds { totals, excused };
     match &destination.entries {
         Some(entries) => {
@@ -48,9 +58,14 @@ pub(crate) fn check(totals: &Totals<'_>, excused: &BTreeSet<&Class>) -> Option<F
     }
 }
 
+fn shortfall(what: String, write: Option<EventId>) -> Finding {
+    Finding { unless: Some(Excuse::Limit), ..Finding::new(Some(Deviation::Shortfall), what, write) }
+}
+
 struct Bounds<'b> {
     totals: &'b Totals<'b>,
-    excused: &'b BTreeSet<&'b Class>,
+    /// The records whose shares may be missing.
+    excused: BTreeSet<&'b Class>,
 }
 
 impl Bounds<'_> {
@@ -79,7 +94,7 @@ impl Bounds<'_> {
                 "since {input} was sent, the number of outputs is {actual} instead of at least {expected}"
             );
             let last = writes.last().map(|write| write.event);
-            (actual < expected).then(|| Finding::new(Some(Deviation::Shortfall), what, last))
+            (actual < expected).then(|| shortfall(what, last))
         })
     }
 
@@ -103,29 +118,33 @@ impl Bounds<'_> {
                 found.iter().map(|(write, value)| Some((write.at, number((*value)?, name)?)));
             let values = Vec::from_iter(values.flatten());
             let end = number(actual, name);
+            let start = course[0] - least;
+            let previous = std::iter::once(start).chain(values.iter().map(|(_, value)| *value));
+            let actual_steps = values.iter().zip(previous).map(|((at, new), old)| (*at, new - old));
             // A record without its kind may count as the opposite, such as a debit. A longer step back takes the shares of others.
-            let mut actual_steps = values.windows(2).map(|pair| pair[1].1 - pair[0].1);
             let is_opposite =
                 |own: f64| own * least < 0.0 && steps().any(|step| own.abs() <= step.abs());
-            // The total may have a limit, which unusual records make it reach sooner.
             if !steps().all(|step| step * least > 0.0)
-                || actual_steps.any(is_opposite)
+                || actual_steps.clone().skip(1).any(|(_, step)| is_opposite(step))
                 || self.totals.is_copied(whole, name)
-                || end == course.last().copied()
                 || values.iter().any(|(_, value)| value.abs() >= MAX_EXACT)
             {
                 return None;
             }
+            let is_small = course.iter().all(|value| value.abs() < LARGE);
             (1..).zip(&owed).find_map(|(records, (sent, input))| {
                 let before = values.iter().rfind(|(at, _)| at < sent).map(|(_, value)| *value);
-                let bound = before.unwrap_or(course[0] - least) + least * f64::from(records);
+                // A large number is known to be the share of an unusual record, and would hide any loss.
+                let since = actual_steps.clone().filter(|(at, _)| at >= sent && is_small);
+                let large: f64 = since.map(|(_, step)| step - step % LARGE).sum();
+                let bound = before.unwrap_or(start) + large + least * f64::from(records);
                 // Half a share allows for rounding errors.
                 let is_short = end.is_none_or(|end| (bound - end) / least > 0.5);
                 let what = format!(
                     "in `{}`, {name} has not reached {bound} with the records since {input}",
                     quoted(actual)
                 );
-                is_short.then(|| Finding::new(Some(Deviation::Shortfall), what, Some(write.event)))
+                is_short.then(|| shortfall(what, Some(write.event)))
             })
         })
     }

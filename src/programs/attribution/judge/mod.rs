@@ -39,7 +39,7 @@
 
 pub mod alternatives;
 pub mod bad_records;
-mod bounds;
+pub mod bounds;
 pub mod declared;
 pub mod doubtful;
 pub mod ids;

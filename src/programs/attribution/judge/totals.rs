@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
     judge::{
-        Judge, bounds,
+        Judge,
         declared::is_empty_batch,
         doubtful::Doubt,
         ids::InputIndex,
@@ -56,6 +56,8 @@ pub(crate) enum Excuse {
     Rejection(Arc<str>),
     /// A record has its share whatever becomes of its other work.
     AfterAlternative,
+    /// A total is no sum of shares, or has a limit that unusual records reach.
+    Limit,
 }
 
 impl Finding {
@@ -139,9 +141,6 @@ impl<'t> Totals<'t> {
         // An unusual record may add anything, and so hide a loss too. Unlike an unknown total, a question leaves the violations at
         // other outputs standing.
         if is_obscured && destination.asked.is_none() {
-            if findings.iter().all(|finding| finding.unless.is_some()) {
-                findings.extend(bounds::check(self, &excused));
-            }
             findings.extend([Deviation::Shortfall, Deviation::Excess].map(|deviation| Finding {
                 deviation: Some(deviation),
                 ..Finding::of_bad_record("an unusual record may have changed the total", None)
@@ -151,7 +150,7 @@ impl<'t> Totals<'t> {
     }
 
     /// Returns the unusual records, if there are totals that they may have changed.
-    fn unusual(&self) -> impl Iterator<Item = &Input> {
+    pub(super) fn unusual(&self) -> impl Iterator<Item = &Input> {
         let (ledger, has_totals) = (self.judge.ledger, self.destination.has_totals());
         let own =
             self.extras().filter(move |work| has_totals && ledger.defect(*work) == Some(Unusual));
