@@ -12,15 +12,24 @@ use crate::{
     recording::FinalLogs,
 };
 
+/// How a record that has a copy has got its usual outputs.
+#[derive(PartialEq, Eq)]
+enum Completion {
+    /// After the copy, in the same delivery.
+    ByRetry,
+    /// Before the copy, or after a redelivery. A crash causes one after a real dead letter too.
+    Otherwise,
+}
+
 impl Subject {
     pub(super) fn withdraw_dead_letters(&mut self, logs: &FinalLogs) {
         let proposed = self.proposed_dead_letters(logs);
         let completed = proposed
-            .filter_map(|(index, copy)| Some((index, copy, self.is_retried(index, copy, logs)?)));
-        for (index, matched @ Match { work, effect, .. }, is_retried) in Vec::from_iter(completed) {
+            .filter_map(|(index, copy)| Some((index, copy, self.completion(index, copy, logs)?)));
+        for (index, matched @ Match { work, effect, .. }, completion) in Vec::from_iter(completed) {
             let write = &mut self.ledger.writes[index];
             let (event, record) = (write.event, write.output.record.clone());
-            if is_retried {
+            if completion == Completion::ByRetry {
                 write.matches.retain(|other| *other != matched);
                 write.assumptions.retain(|assumed| assumed.work != work);
                 let input = &mut self.ledger.inputs[work];
@@ -68,9 +77,8 @@ impl Subject {
         })
     }
 
-    /// True if the delivery that has made a write has then completed its record; `None` unless that has its usual outputs. A
-    /// redelivery shows nothing, because a crash causes one after a real dead letter too.
-    fn is_retried(&self, index: usize, copy: Match, logs: &FinalLogs) -> Option<bool> {
+    /// Returns `None` unless the record of which a write is a copy has its usual outputs.
+    fn completion(&self, index: usize, copy: Match, logs: &FinalLogs) -> Option<Completion> {
         let writes = &self.ledger.writes;
         // A row may be marked as done after the retry.
         let created = std::iter::successors(Some(index), |own| writes[*own].previous).last();
@@ -84,6 +92,6 @@ impl Subject {
         };
         let usual = self.spec.owed(&self.judge().class(copy.work)).into_iter().map(follows);
         let usual = usual.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())?;
-        Some(usual.contains(&true))
+        Some(if usual.contains(&true) { Completion::ByRetry } else { Completion::Otherwise })
     }
 }
