@@ -221,6 +221,11 @@ impl ContractPlan {
         required.is_none_or(|(other, _)| other.len() <= pattern.len()).then_some(reason)
     }
 
+    /// True if `waive` has exactly this name. Unlike for [`Self::waiver`], no pattern counts.
+    pub fn waives(&self, name: Untested<'_>) -> bool {
+        !self.waive.is_empty() && self.waive.contains_key(&name.to_string())
+    }
+
     /// Returns the entry of `state` that an output matches.
     pub fn state_pattern(&self, output: &str) -> Option<&String> {
         self.state.iter().find(|pattern| matches_pattern(pattern, output))
@@ -338,6 +343,8 @@ pub enum Untested<'n> {
     Growth(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),
+    /// Whether the further writes to this total for an input that has failed are retries, or a wrong compensation.
+    Compensation(&'n str),
     /// The order among the records that one input causes in this topic.
     Order(&'n str),
     /// The sends to this output that a serial run aborts, and may or may not have retried.
@@ -348,6 +355,14 @@ pub enum Untested<'n> {
     Mirrors(&'n str),
     /// What this output of the program's state has beside a position in its input.
     State(&'n str),
+    /// The share of unusual records in totals and state, behind which the loss of another record can hide.
+    UnusualShares,
+    /// The headers and the body of a web service's responses.
+    Responses,
+    /// The partition of a record without a key, or with one that no earlier record and no serial run has.
+    NewKeys,
+    /// What a retry in a topic of the group has beside the copy of its record.
+    RetryFields,
 }
 
 impl Untested<'_> {
@@ -381,12 +396,19 @@ impl std::fmt::Display for Untested<'_> {
             Untested::AfterAlternative(output) => {
                 write!(f, "further writes to {output} after an alternative")
             }
+            Untested::Compensation(output) => {
+                write!(f, "repeated writes to {output} for failed inputs")
+            }
             Untested::Growth(output) => write!(f, "growth of {output} after unusual records"),
             Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),
             Untested::State(output) => write!(f, "content of {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
+            Untested::UnusualShares => f.write_str("the effect of unusual records on totals"),
+            Untested::Responses => f.write_str("the content of responses"),
+            Untested::NewKeys => f.write_str("the partition of a new or null key"),
+            Untested::RetryFields => f.write_str("further fields of retries"),
         }
     }
 }
