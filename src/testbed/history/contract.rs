@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use retrial_plan::{ContractPlan, Guarantee};
+use retrial_plan::{ContractPlan, Guarantee, Untested};
 use serde::Serialize;
 
 /// A contract, applied to the records of a serial run.
@@ -184,14 +184,25 @@ impl Question {
         }
     }
 
+    /// Returns the question about outputs that unusual records may have changed for all later records.
+    pub fn of_unusual_shares(of: &str, outputs: Vec<Arc<str>>) -> Question {
+        let totals =
+            if outputs.is_empty() { "the final state".into() } else { outputs.join(" and ") };
+        let why = format!(
+            "nothing shows what they should add to {totals}, so they may make up for the loss of an ordinary record. Only an \
+             output with the id of each record, such as a ledger, would show that loss"
+        );
+        Question { outputs, ..Question::untested(of, Untested::UnusualShares, &why) }
+    }
+
     /// Returns the line that waives a name.
-    pub fn waiver(name: &str, reason: &str) -> String {
-        format!("waive.{name:?} = {reason:?}")
+    pub fn waiver(name: impl fmt::Display, reason: &str) -> String {
+        format!("waive.{:?} = {reason:?}", name.to_string())
     }
 
     /// True if its answer waives this name.
     pub fn is_answered_by_waiver_of(&self, name: impl fmt::Display) -> bool {
-        self.answer.starts_with(Question::waiver(&name.to_string(), "").trim_end_matches('"'))
+        self.answer.starts_with(Question::waiver(name, "").trim_end_matches('"'))
     }
 
     /// True if it concerns this kind of violation, at all outputs or at this one.

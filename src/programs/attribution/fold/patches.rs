@@ -54,9 +54,7 @@ pub(super) fn assume(
 /// True if the contract waives further writes to a destination that records do not usually reach. A copy there completes no record.
 pub(super) fn is_retry_store(judge: &Judge<'_>, name: &str) -> bool {
     let setup = &judge.spec.setup;
-    !setup.contract.waive.is_empty()
-        && setup.contract.waive.contains_key(&Doubt::Further.waiver(name))
-        && setup.select(Some(name)).next().is_none()
+    setup.contract.waives(Doubt::Further.waiver(name)) && setup.select(Some(name)).next().is_none()
 }
 
 /// An item that does not count for the input whose id it has.

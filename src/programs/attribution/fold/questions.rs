@@ -17,7 +17,7 @@ use crate::{
         ledger::{Assumption, Origin, Rejection, Write},
         spec::Destination,
     },
-    propose::looks_like_work,
+    propose::{RETRY_FIELDS, looks_like_work},
     recording::FinalLogs,
 };
 
@@ -82,6 +82,7 @@ impl<'q> Questions<'q> {
                 Doubt::Further => "",
                 Doubt::OfBadRecord => ", for a record that is malformed, has an unusual field, or lacks its key or value",
                 Doubt::AfterAlternative => ", after its record was put aside or rejected for good",
+                Doubt::Retry => ", which has more than a copy of its record",
                 Doubt::Reversed => {
                     ", after an output of its record and key that usually follows it"
                 }
@@ -383,8 +384,9 @@ pub(crate) fn waiver_line(doubt: Doubt, output: &str) -> String {
         Doubt::OfBadRecord => "that is how it handles them",
         Doubt::AfterAlternative => "they do not depend on the work that failed",
         Doubt::Reversed => "any will do",
+        Doubt::Retry => RETRY_FIELDS,
     };
-    Question::waiver(&doubt.waiver(output), reason)
+    Question::waiver(doubt.waiver(output), reason)
 }
 
 /// Returns the line of a contract under which a record owes nothing more once this output is rejected for good.

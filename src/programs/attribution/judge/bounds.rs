@@ -38,10 +38,9 @@ pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
     let writes = judge.ledger.writes_to(&destination.name);
     let is_split =
         destination.is_local && BTreeSet::from_iter(writes.map(|write| &write.store)).len() > 1;
-    let waiver = Untested::Growth(&destination.name).to_string();
     if destination.hides_shares()
         || is_split
-        || judge.spec.setup.contract.waive.contains_key(&waiver)
+        || judge.spec.setup.contract.waives(Untested::Growth(&destination.name))
         || others.any(|class| samples.contains(&class.sample(judge.plan)))
     {
         return None;
@@ -105,7 +104,7 @@ impl Bounds<'_> {
         entry: &[Version],
         found: &Versions<'_>,
     ) -> Option<Finding> {
-        let whole = entries.iter().find(|whole| whole.as_ptr() == entry.as_ptr())?;
+        let whole = entries.iter().find(|whole| whole.starts_with(entry))?;
         let (write, actual) = found.last().and_then(|(write, value)| Some((write, (*value)?)))?;
         let owed = BTreeSet::from_iter(entry.iter().filter_map(|(by, _)| by.as_ref()));
         let owed = self.owed(owed.into_iter());

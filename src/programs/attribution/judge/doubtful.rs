@@ -17,18 +17,20 @@ pub(crate) enum Doubt {
     AfterAlternative,
     /// See [`order::reversed`].
     Reversed,
+    /// See [`Remains::extended_retries`].
+    Retry,
 }
 
 impl Doubt {
     /// Returns the name under which a contract waives it at an output.
-    pub fn waiver(self, output: &str) -> String {
-        let name = match self {
+    pub fn waiver(self, output: &str) -> Untested<'_> {
+        match self {
             Doubt::Further => Untested::Unexpected(output),
             Doubt::OfBadRecord => Untested::OfBadRecords(output),
             Doubt::AfterAlternative => Untested::AfterAlternative(output),
             Doubt::Reversed => Untested::Order(output),
-        };
-        name.to_string()
+            Doubt::Retry => Untested::RetryFields,
+        }
     }
 
     /// True if the contract waives it at an output. A waiver of all further writes covers those for a bad record and after an
@@ -39,8 +41,7 @@ impl Doubt {
     }
 
     fn is_waived_by_name(self, judge: &Judge<'_>, output: &str) -> bool {
-        let has =
-            |doubt: Doubt| judge.spec.setup.contract.waive.contains_key(&doubt.waiver(output));
+        let has = |doubt: Doubt| judge.spec.setup.contract.waives(doubt.waiver(output));
         has(self) || (self != Doubt::Reversed && has(Doubt::Further))
     }
 }
@@ -91,10 +92,11 @@ pub(crate) fn doubtful<'r>(
         writes.filter(|write| !remains.is_delegated(write) && is_later_work(remains.judge, write));
     let kinds = [
         (later.collect(), Doubt::Further),
-        (remains.further(reads), Doubt::Further),
+        (remains.further(&reads), Doubt::Further),
         (remains.of_bad_records(), Doubt::OfBadRecord),
         (order::after_alternative(remains), Doubt::AfterAlternative),
         (order::reversed(remains), Doubt::Reversed),
+        (remains.extended_retries(&reads), Doubt::Retry),
     ];
     let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
     for (writes, doubt) in kinds {

@@ -8,7 +8,7 @@ use std::{
 
 use retrial_env::WallTime;
 use retrial_history::{Change, EventId, Field, Medium, Output, RecordId, Source};
-use retrial_plan::{ContractPlan, Plan};
+use retrial_plan::{ContractPlan, Plan, Untested};
 
 use crate::{
     judge::{
@@ -324,6 +324,25 @@ impl SerialRun {
 
     pub(crate) fn destinations(&self) -> BTreeSet<&Arc<str>> {
         self.ledger.writes.iter().map(|write| &write.output.destination).collect()
+    }
+
+    /// Returns what its outputs have that no trial compares, each with the reason. A contract must waive that.
+    pub(crate) fn uncompared(
+        &self,
+        plan: &Plan,
+        name: &str,
+        contract: &ContractPlan,
+    ) -> impl Iterator<Item = (Untested<'static>, &'static str)> {
+        let sends = self.ledger.writes.iter().any(|Write { output, .. }| {
+            output.medium == Medium::Topic && contract.level_of(&output.destination).is_some()
+        });
+        let responses = (Untested::Responses, "only their status is judged");
+        let keys = (Untested::NewKeys, "no earlier record shows where it belongs");
+        plan.callers
+            .contains_key(name)
+            .then_some(responses)
+            .into_iter()
+            .chain(sends.then_some(keys))
     }
 
     /// True unless another program is the last to change one of its entries at a destination.

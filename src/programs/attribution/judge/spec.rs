@@ -395,6 +395,8 @@ impl Spec {
             let why = "it overwrites entries of another service there, and a late write of that one would not show";
             all.insert(Untested::Writers(name).to_string(), why.into());
         }
+        let uncompared = run.uncompared(plan, name, &setup.contract);
+        all.extend(uncompared.map(|(what, why)| (what.to_string(), why.into())));
         all.retain(|what, _| {
             setup.contract.waiver(what).is_none() && setup.select(Some(what)).next().is_none()
         });

@@ -12,7 +12,7 @@ use crate::{
     judge::{
         Judge,
         ids::InputIndex,
-        items::Item,
+        items::{Item, fields},
         ledger::{DELETED, Write},
         repeats::repeated,
         serial::Class,
@@ -251,6 +251,27 @@ impl<'r> Remains<'r> {
             && spec.declared.iter().all(|entry| !entry.is_match(output))
             && judge.bad_records(write).is_empty()
             && judge.items(write).iter().any(|item| !is_copy(item) && !is_usual(item))
+    }
+
+    /// Returns the retries that have a field which their record lacks, or another value in one. `reads` has the group's own topics.
+    pub fn extended_retries(&self, reads: impl Fn(&str) -> bool) -> Vec<&'r Write> {
+        let judge @ Judge { spec, ledger, .. } = self.judge;
+        let retries = self.writes().filter(|write| {
+            write.output.destination.strip_prefix("topic ").is_some_and(&reads)
+                && self.is_own(write)
+                && write.matches.is_empty()
+                && spec.declared.iter().all(|entry| !entry.is_match(&write.output))
+        });
+        let is_extended = |write: &&Write| {
+            let (items, actual) = (judge.items(write), fields(&write.output.content));
+            let mut works = items.iter().flat_map(|item| judge.mentioned(&write.output, item));
+            works.any(|work| {
+                let record = fields(&ledger.inputs[work].content);
+                judge.has_copy(write, work)
+                    && actual.iter().any(|(name, value)| record.get(name) != Some(value))
+            })
+        };
+        retries.filter(is_extended).collect()
     }
 
     /// True if no entry of the contract and no comparison covers a write.

@@ -77,6 +77,9 @@ const MAY_HIDE_WORK: &str = "it differs between two runs without faults, so a wr
                              it, or it is a time that does not follow the clock. It can be compared if it depends only on the records \
                              of one key, or if it keeps its distance from the clock";
 
+/// Why the further fields of a retry need not be compared.
+pub(crate) const RETRY_FIELDS: &str = "a retry is judged by what becomes of it";
+
 /// A proposed contract.
 pub struct Proposal {
     /// It has all entries of the one that the scenario gives.
@@ -241,6 +244,7 @@ fn propose_split(
     }
     state.widen(&mut contract);
     variables::add(&mut contract, &matches);
+    waive_uncompared(&mut contract, plan, name, &runs[0]);
     // Its owner may have replaced a variable with a mask.
     contract.causes.iter_mut().for_each(|cause| keep_masks(cause, &given.causes));
     // A sample's outputs stay in the order of their names, which no timing changes.
@@ -250,6 +254,18 @@ fn propose_split(
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
+}
+
+/// Writes down what no trial compares. A topic that a program reads, and that gets no record without a fault, may be for retries.
+fn waive_uncompared(contract: &mut ContractPlan, plan: &Plan, name: &str, run: &SerialRun) {
+    let is_idle = |topic| run.ledger.inputs.iter().all(|input| input.topic() != Some(topic));
+    let may_retry = run.reads.iter().any(is_idle);
+    let retries = may_retry.then_some((Untested::RetryFields, RETRY_FIELDS));
+    for (what, why) in Vec::from_iter(run.uncompared(plan, name, contract).chain(retries)) {
+        if contract.waiver(&what.to_string()).is_none() {
+            contract.waive.insert(what.to_string(), why.into());
+        }
+    }
 }
 
 /// Requires an output or asks about it, and waives what is irregular there even without faults.

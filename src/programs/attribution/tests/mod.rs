@@ -146,8 +146,7 @@ fn history(plan: &Plan, steps: &str) -> History {
                 record: (medium == Medium::Topic).then_some(record),
                 effects,
             };
-            let ended = output.record.clone().map(|record| send_ended(record, partition));
-            for event in [ProgramEvent::Output(output.into())].into_iter().chain(ended) {
+            for event in events_of(output, partition) {
                 history.append("store".into(), None, event.into());
             }
         }
@@ -167,6 +166,14 @@ fn record_content(number: u64, kind: &str, fields: &str) -> Content {
         "keyless" => content(&format!("{ids} value.sku=lamp")),
         _ => order(number),
     }
+}
+
+/// Returns the events of a write. The topic of a send matters only if the group reads it.
+fn events_of(output: Output, partition: &str) -> impl Iterator<Item = ProgramEvent> {
+    let retry = output.record.clone().filter(|_| &*output.destination == "topic orders");
+    let sent = retry.map(|record| ProgramEvent::Sent { record, topic: "orders".into(), key: None });
+    let ended = output.record.clone().map(|record| send_ended(record, partition));
+    sent.into_iter().chain([ProgramEvent::Output(output.into())]).chain(ended)
 }
 
 fn send_ended(record: RecordId, partition: &str) -> ProgramEvent {
