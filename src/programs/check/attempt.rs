@@ -257,7 +257,8 @@ impl Attempt {
             let at = trial.history.events.get(starts[index].0 as usize).map(|it| it.at / 1_000_000_000);
             tracing::debug!(at, has_fired, faults = ?attempt.round().faults.iter().map(ToString::to_string).collect::<Vec<_>>(), "round");
             let questions = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it));
-            let (unjudged, questions): (Vec<_>, Vec<_>) = questions.partition(|it| attempt.leaves_open(it));
+            let unjudged = attempt.unusual_shares();
+            let questions = attempt.answerable(questions.collect(), &unjudged);
             let shows_only_stalls = attempt.shows_only_stalls();
             let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, unjudged: &unjudged, shows_only_stalls, start: starts[index], earlier: &starts[..index], is_last, tolerated };
             Tried {
@@ -288,6 +289,34 @@ impl Attempt {
         JUDGED.lock().expect("no test panics with it").extend(all.iter().cloned());
         tracing::debug!(seed = self.seed, time = ?trial.virtual_time, events = trial.history.events.len(), is_settled = fired(END).is_some(), "trial");
         all
+    }
+
+    /// Returns a question for each group or caller whose totals or state the last round's unusual records may have changed.
+    fn unusual_shares(&self) -> Vec<Question> {
+        let (stage, is_whole) =
+            (&*self.stage, self.shows_only_stalls() || self.stage.is_stateful());
+        let claims = stage.claims.iter().filter(|_| self.round().obscures_totals(stage));
+        let names: SortedSet<_> = claims.map(|claim| &*claim.of).collect();
+        let all = names.into_iter().filter_map(|of| {
+            let outputs = stage.setup.contracts.get(of).into_iter().flat_map(|own| &own.outputs);
+            let outputs = outputs.map(|output| Arc::clone(&output.name));
+            let outputs = Vec::from_iter(outputs.filter(|name| is_whole || stage.is_total(name)));
+            (is_whole || !outputs.is_empty()).then(|| Question::of_unusual_shares(of, outputs))
+        });
+        all.collect()
+    }
+
+    /// Replaces the questions that the last round leaves open with those about the shares of its unusual records, unless these are waived.
+    fn answerable(&self, questions: Vec<Question>, shares: &[Question]) -> Vec<Question> {
+        let (open, mut others): (Vec<_>, Vec<_>) =
+            questions.into_iter().partition(|question| self.leaves_open(question));
+        let is_asked = |Question { of, .. }: &&Question| {
+            let contract = self.stage.plan.contract.get(&**of);
+            (self.shows_only_stalls() || open.iter().any(|question| question.of == *of))
+                && !contract.is_some_and(|contract| contract.waives(Untested::UnusualShares))
+        };
+        others.extend(shares.iter().filter(is_asked).cloned());
+        others
     }
 
     /// True if a question is only about what the last round's unusual records have made of a total or of other state. Its owner

@@ -40,7 +40,7 @@ pub(crate) struct RoundVerdicts<'r, 't> {
     /// True if a violation arose in this round. The first has those of the warm-up too.
     pub is_own: &'r dyn Fn(&Violation) -> bool,
     pub questions: &'r [Question],
-    /// The questions that are not asked, because the round leaves their totals unknown. The coverage lists that gap.
+    /// What the round leaves unknown, also if the contract waives that. The coverage lists that gap.
     pub unjudged: &'r [Question],
     /// True if its input may have changed any later output, so that it only shows whether the programs get past that.
     pub shows_only_stalls: bool,
@@ -63,19 +63,16 @@ impl<'t> RoundVerdicts<'_, 't> {
     fn worst(&self, claim: &Claim, result: &'t ExpectationResult) -> Judgement {
         let mut found = violations(result);
         found.retain(|violation| self.is_assigned(violation, claim));
+        let is_asked = self.questions.iter().any(|question| claim.depends_on(question));
+        let untested =
+            if is_asked && claim.symptom == Loss { Judgement::Asked } else { Judgement::Skipped };
         if self.shows_only_stalls && (claim.symptom != Blocked || found.is_empty()) {
             let has_passed = claim.symptom == Blocked && result.met;
-            return if has_passed { self.held(claim) } else { Judgement::Skipped };
+            return if has_passed { self.held(claim) } else { untested };
         } else if !found.is_empty() {
             return self.violated(claim, found);
-        }
-        let is_asked = self.questions.iter().any(|question| claim.depends_on(question));
-        if !self.applies(claim) {
-            return if is_asked && claim.symptom == Loss {
-                Judgement::Asked
-            } else {
-                Judgement::Skipped
-            };
+        } else if !self.applies(claim) {
+            return untested;
         }
         let all = [
             is_asked.then_some(Judgement::Asked),

@@ -141,13 +141,21 @@ impl Subject {
                 (about, None, Some(excuse)) => {
                     let of = self.name.clone();
                     let answer = match excuse {
+                        Excuse::UnusualShares => {
+                            questions.push((None, Question::of_unusual_shares(&of, vec![output])));
+                            continue;
+                        }
                         Excuse::Mask(fields) => {
                             propose::mask_line(&output, &destination.layout.mask, &fields)
                         }
                         Excuse::BadRecord => waiver_line(Doubt::OfBadRecord, &output),
                         Excuse::AfterAlternative => waiver_line(Doubt::AfterAlternative, &output),
+                        Excuse::Compensation => Question::waiver(
+                            Untested::Compensation(&output),
+                            "they are retries, and it compensates nothing",
+                        ),
                         Excuse::Limit => Question::waiver(
-                            &Untested::Growth(&output).to_string(),
+                            Untested::Growth(&output),
                             "it has a limit, or is no sum",
                         ),
                         Excuse::Rejection(by) => {

@@ -9,23 +9,27 @@ use std::{
 };
 
 use retrial_history::{Change, Content, Deviation, EventId, Field, RecordId};
-use retrial_plan::Irregularity::{Malformed, Tombstone, Unusual};
+use retrial_plan::{
+    Irregularity::{Malformed, Tombstone, Unusual},
+    Untested,
+};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
     judge::{
         Judge,
+        alternatives::is_copy,
         declared::is_empty_batch,
         doubtful::Doubt,
-        ids::InputIndex,
+        ids::{InputIndex, has_digit},
         items::{Item, columns, payload, without_indices},
         ledger::{DELETED, Input, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
         spec::{Destination, Entry, Version},
         template::{
-            Fields, Known, MASKED, contrast, differences, increment, number, quoted, read_value,
-            words,
+            Fields, Known, MASKED, SERIAL, contrast, differences, increment, number, quoted,
+            read_value, words,
         },
         unexpected::{Leftover, Remains, surplus},
     },
@@ -58,6 +62,10 @@ pub(crate) enum Excuse {
     AfterAlternative,
     /// A total is no sum of shares, or has a limit that unusual records reach.
     Limit,
+    /// The further writes for an input that has failed are retries.
+    Compensation,
+    /// A loss may hide behind the share of unusual records.
+    UnusualShares,
 }
 
 impl Finding {
@@ -138,15 +146,53 @@ impl<'t> Totals<'t> {
         {
             findings.retain(|finding| !matches!(finding.unless, Some(Excuse::BadRecord)));
         }
-        // An unusual record may add anything, and so hide a loss too. Unlike an unknown total, a question leaves the violations at
-        // other outputs standing.
-        if is_obscured && destination.asked.is_none() {
-            findings.extend([Deviation::Shortfall, Deviation::Excess].map(|deviation| Finding {
-                deviation: Some(deviation),
-                ..Finding::of_bad_record("an unusual record may have changed the total", None)
-            }));
+        // Unlike an unknown total, a question leaves the violations at other outputs standing.
+        let is_open = is_obscured
+            && findings.iter().all(|finding| finding.unless.is_some())
+            && !spec.setup.contract.waives(Untested::UnusualShares);
+        if is_open && destination.asked.is_none() && self.may_hide_loss() {
+            let finding = Finding::new(Some(Deviation::Shortfall), "it may hide a loss", None);
+            findings.push(Finding { unless: Some(Excuse::UnusualShares), ..finding });
         }
         findings
+    }
+
+    /// True unless each entry shows that it has the work of all ordinary records, whatever unusual ones have done.
+    ///
+    /// An unusual record may add anything to a sum, such as the very share that another has lost. So the right value proves
+    /// something only in an entry that none of them concerns, or in one that each record overwrites.
+    fn may_hide_loss(&self) -> bool {
+        let Some(entries) = &self.destination.entries else { return true };
+        let is_overwritten = self.is_overwritten(entries);
+        !self.pair(entries).0.iter().all(|(entry, found)| {
+            let mut ordinary = found.iter().filter(|own| self.judge.bad_records(own.0).is_empty());
+            ordinary.next_back().and_then(|(_, value)| *value) == goal(entry)
+                && (is_overwritten || self.is_apart(entry))
+        })
+    }
+
+    /// True if the last record alone decides the value of each entry. The contract must take each field from that record or from
+    /// nowhere, and a field that changes may neither get longer nor have a number that its record lacks.
+    fn is_overwritten(&self, entries: &[Entry]) -> bool {
+        let Totals { judge, destination, .. } = *self;
+        let mut patterns = destination.templates.iter().flat_map(|cause| cause.content.values());
+        let is_replaced = |versions: &[Version]| {
+            let [(_, Some(old)), (Some(by), Some(new))] = versions else { return true };
+            let Some(input) = judge.work(by).map(|work| &judge.ledger.inputs[work]) else {
+                return true;
+            };
+            let is_given = |word: &&str| {
+                !has_digit(word) || input.slots().values().any(|own| is_copy(word, own))
+            };
+            let [old, new] = [old, new].map(joined);
+            differences(&new, &old).into_iter().all(|name| {
+                let [old, new] = [&old, &new].map(|fields| elements(Some(fields), name));
+                (old.is_empty() || new.len() <= old.len()) && new.iter().all(is_given)
+            })
+        };
+        !destination.hides_shares()
+            && !patterns.any(|pattern| pattern.contains("{+") || pattern.contains(SERIAL))
+            && entries.iter().flat_map(|entry| entry.windows(2)).all(is_replaced)
     }
 
     /// Returns the unusual records, if there are totals that they may have changed.
@@ -157,19 +203,23 @@ impl<'t> Totals<'t> {
         own.map(|work| &ledger.inputs[work])
     }
 
-    /// True if an entry differs because a write is missing, whatever unusual records have done. It must have a name that all of its
-    /// own records have and none of those, such as an account.
-    fn lacks_write(&self, entry: &[Version], found: &Versions<'_>) -> bool {
+    /// True if no unusual record concerns an entry: it has a name that all of its own records have and none of those, such as an account.
+    fn is_apart(&self, entry: &[Version]) -> bool {
         let works = entry.iter().filter_map(|(by, _)| self.judge.work(by.as_ref()?));
         let inputs = Vec::from_iter(works.map(|work| &self.judge.ledger.inputs[work]));
-        let mut names = inputs.iter().take(1).flat_map(|first| payload(&first.content));
-        found.len() < entry.len()
-            && names.any(|Field { value: name, .. }| {
-                name.parse::<f64>().is_err()
-                    && goal(entry).is_some_and(|all| all.values().any(|own| own.contains(&**name)))
-                    && inputs.iter().all(|input| input.has_value(name))
-                    && !self.unusual().any(|input| input.has_value(name))
-            })
+        let is_name = |name: &str| {
+            let has_name = |unusual: &Input| {
+                unusual.has_value(name)
+                    || payload(&unusual.content).any(|own| own.value.contains(name))
+            };
+            name.parse::<f64>().is_err()
+                && goal(entry).is_some_and(|all| all.values().any(|own| own.contains(name)))
+                && inputs.iter().all(|input| input.has_value(name))
+                && !self.unusual().any(has_name)
+        };
+        inputs.first().is_some_and(|first| {
+            first.key().chain(payload(&first.content)).any(|field| is_name(&field.value))
+        })
     }
 
     /// Returns the inputs that the serial run does not have.
@@ -410,7 +460,7 @@ impl<'t> Totals<'t> {
         let (unspecified, mut findings) = (self.unspecified(), Vec::new());
         let (mut pairs, mut further) = self.pair(entries);
         if self.unusual().next().is_some() {
-            pairs.retain(|(entry, found)| self.lacks_write(entry, found));
+            pairs.retain(|(entry, found)| found.len() < entry.len() && self.is_apart(entry));
             further.clear();
         }
         pairs.retain(|(entry, found)| last(found) != goal(entry));
@@ -466,6 +516,16 @@ impl<'t> Totals<'t> {
             };
             let growths = beyond.iter().map(|name| self.growth(entry, &found, name, excused));
             let growths: Option<Vec<_>> = growths.collect();
+            if growths.is_some() && self.may_be_compensation(entry, &found, excused) {
+                let what = format!(
+                    "a total is too high after an input has failed, by a retry or by a wrong compensation: {what}"
+                );
+                findings.extend([Deviation::Unexpected, Deviation::Excess].map(|how| Finding {
+                    unless: Some(Excuse::Compensation),
+                    ..Finding::new(Some(how), &*what, write)
+                }));
+                continue;
+            }
             findings.push(finding(surplus(growths.is_some()), Vec::new()));
             if growths.is_some_and(|all| all.contains(&Growth::Unexplained)) {
                 findings.push(finding(Deviation::Unexpected, beyond));
@@ -667,6 +727,38 @@ impl<'t> Totals<'t> {
             .filter(|names| !names.is_empty())?
             .into_iter();
         names.map(|name| self.is_beyond(entry, found, name)?.then(|| name.clone())).collect()
+    }
+
+    /// True if an entry was too high at the end of a round in which one of its inputs has failed.
+    ///
+    /// A further write with a usual share is a retry if the work on its input is then completed. For one that has failed, it may as
+    /// well be a compensation with the wrong sign, which repeats no work. Redeliveries prove nothing, since a record is delivered
+    /// with its whole batch, and may not have been processed.
+    fn may_be_compensation(
+        &self,
+        entry: &[Version],
+        found: &Versions<'_>,
+        excused: &BTreeSet<&Class>,
+    ) -> bool {
+        let Totals { judge: judge @ Judge { ledger, spec, .. }, destination, .. } = *self;
+        let began = |class: &Class| Some(ledger.inputs[judge.work(class)?].event);
+        let has_share = |class: &&&Class| {
+            destination.hides_shares() || entry.iter().any(|(by, _)| by.as_ref() == Some(**class))
+        };
+        let is_beyond_after = |failed: EventId| {
+            let ends = &ledger.beginnings.ends_of_rounds;
+            let Some(&end) = ends.iter().find(|end| **end > failed) else { return true };
+            let is_later = |(by, _): &Version| by.as_ref().and_then(began) > Some(end);
+            let entry = &entry[..entry.iter().position(is_later).unwrap_or(entry.len())];
+            let found = Vec::from_iter(found.iter().copied().filter(|(own, _)| own.event < end));
+            self.beyond(entry, &found).is_some()
+        };
+        !spec.setup.contract.waives(Untested::Compensation(&destination.name))
+            && excused
+                .iter()
+                .filter(has_share)
+                .filter_map(|class| began(class))
+                .any(is_beyond_after)
     }
 
     /// Explains one of those; `None` if no repeated work leads there. A share is repeated only with a redelivery or a further

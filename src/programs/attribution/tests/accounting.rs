@@ -413,6 +413,81 @@ fn a_rejection_excuses_a_share_of_another_total_only_with_a_line_for_it() {
 }
 
 #[test]
+fn a_further_share_in_the_round_of_a_failed_record_may_be_a_wrong_compensation() {
+    let program = |record, now| format!("{};{}", sum(record, now), write("POST", RIGHT, record));
+    let (own, further) = (sum(3, 3), sum(3, 4));
+    let waiver = "waive.'repeated writes to table for failed inputs' = 'it retries'";
+    for (line, end) in [
+        (format!("{PERMITS_REJECTION}\n{REJECTS}"), write("POST/rejects", RIGHT, 3)),
+        (PERMITS_DLQ.to_owned(), "dlq id=order-3 n=3 sku=lamp;".to_owned()),
+    ] {
+        for (waiver, rest, is_asked) in [
+            ("", format!("{end} {further}"), true),
+            ("", format!("{further}; {end}"), true),
+            ("", format!("{further}; {end} 2; 3"), true),
+            ("", format!("{further}; {end} calm; 2"), true),
+            ("", format!("{end} calm; 2; {further}"), false),
+            (waiver, format!("{further}; {end}"), false),
+        ] {
+            let rest = format!("3; {own}; fault; {rest}");
+            let verdict = judge_with(&format!("{waiver}\n{line}"), program, &ALL[..3], &rest);
+            assert_eq!(verdict.contains("for failed inputs"), is_asked, "{rest}: {verdict}");
+            assert_eq!(verdict.contains("Excess"), !is_asked, "{rest}: {verdict}");
+        }
+    }
+}
+
+#[test]
+fn a_right_total_proves_nothing_if_an_unusual_record_may_have_added_to_it() {
+    let count: Program = |_, _| "POST text=hello".into();
+    let list: Program =
+        |_, now| format!("table/0 name=sold skus={}", "lamp,".repeat(now as usize % 100 + 1));
+    let text: Program = |_, now| format!("table/0 name=revenue sum=EUR~{}", 25 * (now % 100 + 1));
+    let is_asked = |line: &str, program: Program, done: &[u64], rest: &str| {
+        let verdict = judge_with(line, program, done, rest);
+        assert!(verdict.is_empty() || verdict.contains("effect of unusual"), "{rest}: {verdict}");
+        !verdict.is_empty()
+    };
+    // The unusual record takes the place of the last one.
+    for program in [sum, count, list, text] {
+        let rest = format!("4 unusual value.sku=lamp value.gift=true; {}; 3", program(4, 3));
+        assert!(is_asked("", program, &ALL[..3], &rest), "{rest}");
+        assert!(!is_asked(
+            "waive.'the effect of unusual records on totals' = 'no'",
+            program,
+            &ALL[..3],
+            &rest
+        ));
+    }
+    let by_key: Program =
+        |record, _| format!("table/{0} name=key-{0} sum={1}", record % 2, 25 + 25 * (record / 2));
+    let latest: Program = |record, _| format!("table/{} id=order-{record}", record % 2);
+    assert!(!is_asked("", by_key, ALL, "4 unusual value.sku=null"));
+    assert!(!is_asked("", latest, ALL, "4 unusual value.sku=null; table/0 id=order-4"));
+    assert!(is_asked("", latest, &ALL[..3], "4 unusual value.sku=null; 3"));
+}
+
+#[test]
+fn a_retry_has_only_a_copy_of_its_record_unless_the_contract_says_otherwise() {
+    let retry = "3; fault; topic~orders key=key-1 value.id=order-3 value.n=3 value.sku=lamp";
+    let waiver = "waive.'further fields of retries' = 'they count attempts'";
+    assert_eq!(judge(CHARGE, ALL, retry), "");
+    for other in [format!("{retry} value.refund=true"), retry.replace("key-1", "key-0")] {
+        assert!(judge(CHARGE, ALL, &other).contains("further fields of retries"), "{other}");
+        assert_eq!(judge_with(waiver, CHARGE, ALL, &other), "");
+    }
+}
+
+#[test]
+fn a_contract_names_all_that_is_not_compared() {
+    let program = |record, _| write("topic~bills", RIGHT, record);
+    let mut contract = proposal(&plan(""), program).contract;
+    assert_eq!(spec(&contract, program).setup.untested, []);
+    assert!(contract.waive.shift_remove("the partition of a new or null key").is_some());
+    assert_eq!(spec(&contract, program).setup.untested.len(), 1);
+}
+
+#[test]
 fn a_rejection_permits_only_the_outputs_before_it() {
     for sink in ["ship", "cache/#"] {
         let program = |record, _| write("POST", RIGHT, record) + &write(sink, "id=order-#", record);
