@@ -268,10 +268,30 @@ fn a_program_may_stop_at_a_record_that_parses() {
     assert_has(&report, &["! billing stops at a bad record", "lacks /amount"]);
 }
 
+const WAIVES_SHARES: &str = "--expect=the effect of unusual records on totals=best-effort";
+
+/// Sends only unusual records, whose share of the totals is waived.
+#[track_caller]
+fn check_unusual(mode: &str, code: i32, flags: &[&str]) -> String {
+    let mode = format!("--env=MODE={mode}");
+    let fixed = [&*mode, "--records", SAMPLE, "--pairs=0", "--only=unusual", WAIVES_SHARES];
+    Project::new(&[("main.py", PROGRAM)]).check(code, &[&fixed, flags].concat())
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_loss_that_unusual_records_make_up_for_does_not_pass() {
+    let report = check("sums_up", 1, "--only=unusual --env=AFTER=skips");
+    assert_has(
+        &report,
+        &["? billing loses nothing", "the effect of unusual records on totals", "1 question"],
+    );
+}
+
 #[test]
 #[ignore = "needs Python"]
 fn the_records_around_an_unusual_one_are_owed_although_a_total_is_not_known() {
-    let report = check("counts_charges", 0, "--only=unusual --verbose");
+    let report = check_unusual("counts_charges", 0, &["--verbose"]);
     assert_has(&report, &["✓ billing gets past a bad record", "totals after unusual records"]);
     let report = check("counts_charges", 1, "--only=unusual --fail-fast --env=BUG=yes");
     assert_has(&report, &["✗ billing loses work", "POST payments/charges: lost"]);
@@ -308,28 +328,27 @@ fn a_total_that_does_not_grow_with_the_records_after_an_unusual_one_is_a_questio
         ("--env=AFTER=none --env=PINGS=yes", 0, "✓ billing loses nothing"),
         ("--env=AFTER=stops --env=PINGS=yes", 1, "growth of POST payments/charges"),
     ] {
-        assert_has(&check("sums_up", code, &format!("--only=unusual {flags}")), &[shown]);
+        assert_has(&check_unusual("sums_up", code, &Vec::from_iter(flags.split(' '))), &[shown]);
     }
 }
 
 #[test]
 #[ignore = "needs Python"]
+fn a_hang_after_an_unusual_record_is_found_although_no_total_shows_it() {
+    let growth = "--expect=growth of table books in books.db after unusual records=best-effort";
+    let flags = ["--env=AFTER=hangs", "--expect=skips-malformed", "--fail-fast", growth];
+    assert_has(&check_unusual("sums_up", 1, &flags), &["✗ billing stops at a bad record"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_total_may_have_a_limit_that_only_an_unusual_record_reaches() {
-    let project = Project::new(&[("main.py", PROGRAM)]);
-    let flags = [
-        "--env=MODE=sums_up",
-        "--env=LIMIT=1000000",
-        "--pairs=0",
-        "--only=unusual",
-        "--records",
-        SAMPLE,
-    ];
-    let name = r#""growth of table books in books.db after unusual records""#;
-    let report = project.check(1, &flags);
-    assert_has(&report, &[&format!("waive.{name}"), "1 question to answer"]);
+    let (limit, name) =
+        ("--env=LIMIT=1000000", "growth of table books in books.db after unusual records");
+    let report = check_unusual("sums_up", 1, &[limit]);
+    assert_has(&report, &[&format!("waive.{name:?}"), "1 question to answer"]);
     assert!(!report.contains('✗'), "{report}");
-    let waiver = format!("--set=contract.billing.waive={{{name}='it has a limit'}}");
-    project.check(0, &[&flags[..], &[&waiver]].concat());
+    check_unusual("sums_up", 0, &[limit, &format!("--expect={name}=best-effort")]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::{
 };
 
 use retrial_history::{Change, Delivery, Deviation, RecordId, Source};
-use retrial_plan::Plan;
+use retrial_plan::{Irregularity, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::{
@@ -156,6 +156,14 @@ impl Attribution {
             .filter_map(|(_, finding)| finding.deviation)
             .chain(withholds.then_some(Deviation::Excess))
             .collect()
+    }
+
+    /// True if unusual records may have added to a total, so that [`Self::deviations`] may miss a shortfall.
+    pub fn has_obscured_totals(&self) -> bool {
+        self.subjects.iter().any(|Subject { spec, ledger, .. }| {
+            spec.setup.has_totals()
+                && ledger.waived.values().any(|with| *with == Some(Irregularity::Unusual))
+        })
     }
 
     /// Returns what is missing so far, although no checker waits for it.

@@ -44,6 +44,11 @@ impl Attributor {
         cached(&self.last, changed, || self.attribution.lock().deviations(&FinalLogs::default()))
     }
 
+    /// See [`Attribution::has_obscured_totals`].
+    pub fn has_obscured_totals(&self) -> bool {
+        self.attribution.lock().has_obscured_totals()
+    }
+
     /// Returns what is missing so far, although no checker waits for it.
     pub fn awaited(&self, changed: Instant) -> Option<Awaited> {
         cached(&self.awaited, changed, || self.attribution.lock().awaited(&FinalLogs::default()))

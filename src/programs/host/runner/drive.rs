@@ -201,7 +201,9 @@ impl Host for Real {
     }
 
     fn record_hangs(&self, driver: &Driver<'_>) {
-        for (node, hang) in self.with(driver).waiting().hangs(&driver.machines, driver.is_short()) {
+        let may_be_short = driver.is_short()
+            || self.attributor.as_ref().is_some_and(|own| own.has_obscured_totals());
+        for (node, hang) in self.with(driver).waiting().hangs(&driver.machines, may_be_short) {
             driver.machines.record(&node, None, hang);
         }
     }

@@ -522,7 +522,7 @@ impl Waiting<'_> {
     }
 
     /// Returns an event for each real program that has stopped working, or may have. The idle timeout must have passed without a
-    /// fault. `is_short` is true if a total lacks some work.
+    /// fault. `is_short` is true if a total lacks some work, or if that cannot be known.
     pub(crate) fn hangs(
         &self,
         machines: &Machines,
@@ -558,7 +558,7 @@ impl Waiting<'_> {
                     // A total does not show which record it lacks. A missing commit does, but only if the group commits at all.
                     if unread.is_none() && !has_unfinished && !account.has_committed(group) {
                         let reason = format!(
-                            "a total lacks some work, and {group} commits no offsets, so nothing shows whether {node} has \
+                            "a total may lack some work, and {group} commits no offsets, so nothing shows whether {node} has \
                              stopped. Correct the total, or commit the offsets"
                         );
                         let (about, reason) = (Uncertainty::Progress, reason.into());
