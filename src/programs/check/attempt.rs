@@ -2,7 +2,9 @@
 
 use std::{cell::OnceCell, ops::Range, sync::Arc, time::Duration};
 
-use retrial_history::{EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, TrialEvent};
+use retrial_history::{
+    EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, Standing, TrialEvent,
+};
 use retrial_host::run_observed;
 use retrial_plan::{Action, End, EventName, Expectation, Guarantee, Plan, Span, Trigger, Untested};
 use retrial_report::Notices;
@@ -299,6 +301,7 @@ impl Attempt {
         let names: SortedSet<_> = claims.map(|claim| &*claim.of).collect();
         let all = names.into_iter().filter_map(|of| {
             let outputs = stage.setup.contracts.get(of).into_iter().flat_map(|own| &own.outputs);
+            let outputs = outputs.filter(|own| matches!(own.standing, Standing::Judged { .. }));
             let outputs = outputs.map(|output| Arc::clone(&output.name));
             let outputs = Vec::from_iter(outputs.filter(|name| is_whole || stage.is_total(name)));
             (is_whole || !outputs.is_empty()).then(|| Question::of_unusual_shares(of, outputs))
