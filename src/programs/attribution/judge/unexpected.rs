@@ -203,6 +203,13 @@ impl<'r> Remains<'r> {
             && !matches!(write.output.medium, Medium::Printed | Medium::View)
     }
 
+    /// True if a write of its own counts for no record, and no hand-written entry matches it.
+    fn is_unmatched(&self, write: &Write) -> bool {
+        self.is_own(write)
+            && write.matches.is_empty()
+            && self.judge.spec.declared.iter().all(|entry| !entry.is_match(&write.output))
+    }
+
     /// Returns the writes that are for a bad record, and have more than that record explains.
     pub fn of_bad_records(&self) -> Vec<&'r Write> {
         let own = self.exposed().filter(|write| write.with_items().is_some() && self.is_own(write));
@@ -246,21 +253,17 @@ impl<'r> Remains<'r> {
             }
             None => spec.setup.select(Some(&output.destination)).next().is_some(),
         };
-        self.is_own(write)
-            && write.matches.is_empty()
-            && spec.declared.iter().all(|entry| !entry.is_match(output))
+        self.is_unmatched(write)
             && judge.bad_records(write).is_empty()
             && judge.items(write).iter().any(|item| !is_copy(item) && !is_usual(item))
     }
 
     /// Returns the retries that have a field which their record lacks, or another value in one. `reads` has the group's own topics.
     pub fn extended_retries(&self, reads: impl Fn(&str) -> bool) -> Vec<&'r Write> {
-        let judge @ Judge { spec, ledger, .. } = self.judge;
+        let judge @ Judge { ledger, .. } = self.judge;
         let retries = self.writes().filter(|write| {
             write.output.destination.strip_prefix("topic ").is_some_and(&reads)
-                && self.is_own(write)
-                && write.matches.is_empty()
-                && spec.declared.iter().all(|entry| !entry.is_match(&write.output))
+                && self.is_unmatched(write)
         });
         let is_extended = |write: &&Write| {
             let (items, actual) = (judge.items(write), fields(&write.output.content));
