@@ -268,6 +268,15 @@ fn a_program_may_stop_at_a_record_that_parses() {
     assert_has(&report, &["! billing stops at a bad record", "lacks /amount"]);
 }
 
+#[test]
+#[ignore = "needs Python"]
+fn the_errors_of_two_rounds_do_not_cancel_out_in_a_total() {
+    let faults = "--only=malformed,tombstone";
+    assert_has(&check("miscounts", 0, faults), &["✓ billing loses nothing", "Tried 2 of"]);
+    let report = check("miscounts", 1, &format!("{faults} --env=BUG=yes"));
+    assert_has(&report, &["✗ billing loses work", "under a tombstone"]);
+}
+
 const WAIVES_SHARES: &str = "--expect=the effect of unusual records on totals=best-effort";
 
 /// Sends only unusual records, whose share of the totals is waived.

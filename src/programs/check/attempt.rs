@@ -242,6 +242,8 @@ impl Attempt {
             Some((round_at(&starts, cause), question))
         });
         let asked: Vec<_> = asked.collect();
+        let is_settled = fired(END).is_some()
+            || marks.iter().any(|(_, mark)| matches!(mark, TrialEvent::InexactTotal { .. }));
         let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
         let each = (0..starts.len()).map(|index| {
             let is_last = index + 1 == starts.len();
@@ -273,7 +275,7 @@ impl Attempt {
                 has_fired,
                 injected,
                 is_incidental: false,
-                is_unsettled: is_last && fired(END).is_none(),
+                is_unsettled: is_last && !is_settled,
                 bug: (is_bug && is_last).then(|| Find::of_end(trial)).flatten(),
                 notices: if is_last { Notices::of(trial) } else { Notices::default() },
                 remarks: if is_last { remarks(trial) } else { Remarks::new() },
@@ -289,7 +291,7 @@ impl Attempt {
         backdate_unknown(&mut all, &starts, trial);
         #[cfg(test)]
         JUDGED.lock().expect("no test panics with it").extend(all.iter().cloned());
-        tracing::debug!(seed = self.seed, time = ?trial.virtual_time, events = trial.history.events.len(), is_settled = fired(END).is_some(), "trial");
+        tracing::debug!(seed = self.seed, time = ?trial.virtual_time, events = trial.history.events.len(), is_settled, "trial");
         all
     }
 

@@ -37,6 +37,8 @@ pub enum TrialEvent {
     /// Nothing made progress for `run.idle-timeout` while a real program had `what` pending. The trial then proceeded
     /// to its remaining phases.
     IdleTimeout { what: Arc<str> },
+    /// The trial was quiescent, and left out its remaining steps, because a total of this output could hide the damage of a further fault.
+    InexactTotal { output: Arc<str> },
     /// The trial is in a state that a step waits for.
     Milestone { name: retrial_plan::EventName },
 }

@@ -163,7 +163,8 @@ pub enum EventName {
     /// No fault is active, and the clients have done all their work or have made no progress for a minute.
     CaughtUp,
     /// No fault is active, every program runs, every member is in its group, and all work is done and committed. If that
-    /// does not happen within `run.idle-timeout`, no further step fires.
+    /// does not happen within `run.idle-timeout`, no further step fires. Nor does one if a total of a real program is wrong, or
+    /// could hide the damage of a further fault.
     Quiescent,
     /// A broker finished log recovery and is accepting connections, or a server is accepting them.
     Ready,

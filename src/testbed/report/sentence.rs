@@ -35,6 +35,7 @@ sentences! {
         NoProgress { what } "no progress: {what}";
         CutOff { client, what } "stops waiting for {client}: {what}";
         SetupFailed { client, what } "set-up error of {client}: {what}";
+        InexactTotal { output } "injects no further fault: a total of {output} could hide its damage";
         Milestone { name } "{name}";
         IdleTimeout { what } "stops waiting: {what}";
     }

@@ -9,7 +9,6 @@ use super::subject::{Role, Subject};
 use crate::{
     fold::questions::{Questions, rejection_line, waiver_line, waiver_question},
     judge::{
-        bounds,
         declared::{Declared, is_removal},
         doubtful::{Doubt, doubtful},
         kept,
@@ -19,7 +18,7 @@ use crate::{
         times,
         totals::{Excuse, Finding, Sent, Totals},
         unexpected::Remains,
-        variables,
+        unusual, variables,
     },
     propose,
     recording::FinalLogs,
@@ -50,29 +49,25 @@ impl Subject {
             .filter(|destination| destination.asked.is_some() == are_asked);
         let all = destinations.flat_map(|destination| {
             let totals = Totals { judge, name: &self.name, destination, logs, sent };
-            let mut findings = totals.compare();
-            if !are_asked && findings.iter().all(|finding| finding.unless.is_some()) {
-                findings.extend(bounds::check(&totals));
-            }
-            let findings = findings.into_iter().chain(kept::check(&totals));
+            let findings = totals
+                .compare()
+                .into_iter()
+                .chain(unusual::check(&totals))
+                .chain(kept::check(&totals));
             findings.map(move |finding| (destination, finding))
         });
         all.collect()
     }
 
-    /// Applies a function to the shares that each destination must lack.
-    pub(super) fn withheld<R>(
-        &self,
-        logs: &FinalLogs,
-        sent: &Sent,
-        map: impl Fn(&Withheld<'_>) -> Option<R>,
-    ) -> Vec<(&Destination, R)> {
+    /// Returns an output whose totals are in question, or have several right values.
+    pub(super) fn inexact_total(&self, logs: &FinalLogs, sent: &Sent) -> Option<Arc<str>> {
         let judge = &self.judge();
-        let all = self.spec.of_work().filter_map(|destination| {
-            let totals = Totals { judge, name: &self.name, destination, logs, sent };
-            Some((destination, map(&Withheld::of(&totals)?)?))
+        let ambiguous = self.spec.of_work().find(|destination| {
+            !Totals { judge, name: &self.name, destination, logs, sent }.has_one_right_value()
         });
-        all.collect()
+        let mut findings = self.totals(logs, sent, false).into_iter();
+        let asked = findings.find_map(|(destination, own)| own.unless.and(Some(destination)));
+        Some(ambiguous.or(asked)?.name.clone())
     }
 
     /// Returns what is missing so far, although no checker waits for it.
@@ -109,11 +104,14 @@ impl Subject {
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
         let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
         // Any wrong value would look like such a share.
-        let mut shares = self.withheld(logs, sent, |withheld| withheld.check());
-        shares.retain(|(destination, _)| {
+        let compared = self.spec.of_work().filter(|destination| {
             let mut own = findings[0].iter().filter(|(own, _)| own.name == destination.name);
             own.all(|(_, own)| own.unless.is_some() || own.deviation == Some(Deviation::Excess))
         });
+        let shares = Vec::from_iter(compared.filter_map(|destination| {
+            let totals = Totals { judge, name: &self.name, destination, logs, sent };
+            Some((destination, Withheld::of(&totals)?.check()?))
+        }));
         let of_words = variables::check(&remains).into_iter().chain(times::check(&remains));
         for (destination, Finding { deviation, mut what, write, unless }) in
             findings.into_iter().flatten().chain(shares).chain(of_words)

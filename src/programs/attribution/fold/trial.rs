@@ -141,21 +141,19 @@ impl Attribution {
         self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }
 
-    /// Returns how the required numbers and final values differ from the serial runs so far. A share that must be missing is listed
-    /// as an excess, so that no further round follows: its duplicates would look like that share.
+    /// Returns how the required numbers and final values differ from the serial runs so far.
     pub fn deviations(&self, logs: &FinalLogs) -> Vec<Deviation> {
         let findings =
             self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
         // A total below its bound may only be late.
         let awaited = findings.filter(|(_, own)| matches!(own.unless, None | Some(Excuse::Limit)));
-        let withholds = self
-            .subjects
-            .iter()
-            .any(|subject| !subject.withheld(logs, &self.topics, |_| Some(())).is_empty());
-        awaited
-            .filter_map(|(_, finding)| finding.deviation)
-            .chain(withholds.then_some(Deviation::Excess))
-            .collect()
+        awaited.filter_map(|(_, finding)| finding.deviation).collect()
+    }
+
+    /// Returns an output whose totals could hide the damage of a further fault. That may cancel a difference that is only a question,
+    /// or lead from one right value to another, as when a loss looks like the missing share of a dead letter.
+    pub fn inexact_total(&self, logs: &FinalLogs) -> Option<Arc<str>> {
+        self.subjects.iter().find_map(|subject| subject.inexact_total(logs, &self.topics))
     }
 
     /// True if unusual records may have added to a total, so that [`Self::deviations`] may miss a shortfall.

@@ -275,8 +275,6 @@ pub(crate) fn unmirrored(output: &Arc<Output>, contract: &ContractPlan) -> Arc<O
 #[derive(Default)]
 pub(crate) struct Beginnings {
     pub of_inputs: HashMap<Origin, u64>,
-    /// The event with which each earlier round has ended.
-    pub ends_of_rounds: Vec<EventId>,
     /// When the current round began.
     round: u64,
     /// The earliest among the inputs of the last round that had any, and when that round began.
@@ -306,10 +304,7 @@ impl Beginnings {
                 let others = self.oldest.filter(|(_, round)| *round == self.round);
                 self.oldest = Some((others.map_or(own, |(at, _)| own.min(at)), self.round));
             }
-            Fact::RoundEnded => {
-                self.round = event.at;
-                self.ends_of_rounds.push(event.id);
-            }
+            Fact::RoundEnded => self.round = event.at,
             _ => {}
         }
     }

@@ -31,7 +31,7 @@
 //! | `times` | checks that a time has its distance from the clock |
 //! | `kept` | checks that an entry keeps the time or the id that it has got first |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
-//! | `bounds` | a lower bound for those after unusual records |
+//! | `unusual` | what is known of those after unusual records |
 //! | `shares` | finds the work in a total that followed a record's alternative or rejection |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
 //! | `variations`, `sources` | how an output may follow the fields of an unusual record, and which of those it is computed from |
@@ -39,7 +39,6 @@
 
 pub mod alternatives;
 pub mod bad_records;
-pub mod bounds;
 pub mod declared;
 pub mod doubtful;
 pub mod ids;
@@ -60,6 +59,7 @@ pub mod texts;
 pub mod times;
 pub mod totals;
 pub mod unexpected;
+pub mod unusual;
 pub mod variables;
 mod variations;
 

@@ -1,7 +1,8 @@
 //! Compares what belongs to no single record with the serial run: outputs by their number, and entries by their final value.
 //!
-//! A total shows only the balance, so a loss and a duplicate in one trial can cancel out. The verdict says so. A record that is
-//! not owed excuses its own share of a total, which the serial run shows, and no more.
+//! A total shows only the balance, so a loss and a duplicate in one round can cancel out. The verdict says so. A record that is
+//! not owed excuses its own share of a total, which the serial run shows, and no more. That leaves several values right, so no further
+//! fault follows in that trial.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,18 +19,17 @@ use rustc_hash::FxHashMap as HashMap;
 use crate::{
     judge::{
         Judge,
-        alternatives::is_copy,
         declared::is_empty_batch,
         doubtful::Doubt,
-        ids::{InputIndex, has_digit},
+        ids::InputIndex,
         items::{Item, columns, payload, without_indices},
         ledger::{DELETED, Input, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
         spec::{Destination, Entry, Version},
         template::{
-            Fields, Known, MASKED, SERIAL, contrast, differences, increment, number, quoted,
-            read_value, words,
+            Fields, Known, MASKED, contrast, differences, increment, number, quoted, read_value,
+            words,
         },
         unexpected::{Leftover, Remains, surplus},
     },
@@ -98,7 +98,7 @@ impl Finding {
 pub(super) type Versions<'w> = Vec<(&'w Write, Option<&'w Fields>)>;
 
 /// The entries of the serial run, as far as their records were sent, each with that of a trial.
-type Pairs<'e, 'w> = Vec<(&'e [Version], Versions<'w>)>;
+pub(super) type Pairs<'e, 'w> = Vec<(&'e [Version], Versions<'w>)>;
 
 /// The comparison of one destination.
 pub(crate) struct Totals<'t> {
@@ -146,53 +146,20 @@ impl<'t> Totals<'t> {
         {
             findings.retain(|finding| !matches!(finding.unless, Some(Excuse::BadRecord)));
         }
-        // Unlike an unknown total, a question leaves the violations at other outputs standing.
-        let is_open = is_obscured
-            && findings.iter().all(|finding| finding.unless.is_some())
-            && !spec.setup.contract.waives(Untested::UnusualShares);
-        if is_open && destination.asked.is_none() && self.may_hide_loss() {
-            let finding = Finding::new(Some(Deviation::Shortfall), "it may hide a loss", None);
-            findings.push(Finding { unless: Some(Excuse::UnusualShares), ..finding });
-        }
         findings
     }
 
-    /// True unless each entry shows that it has the work of all ordinary records, whatever unusual ones have done.
-    ///
-    /// An unusual record may add anything to a sum, such as the very share that another has lost. So the right value proves
-    /// something only in an entry that none of them concerns, or in one that each record overwrites.
-    fn may_hide_loss(&self) -> bool {
-        let Some(entries) = &self.destination.entries else { return true };
-        let is_overwritten = self.is_overwritten(entries);
-        !self.pair(entries).0.iter().all(|(entry, found)| {
-            let mut ordinary = found.iter().filter(|own| self.judge.bad_records(own.0).is_empty());
-            ordinary.next_back().and_then(|(_, value)| *value) == goal(entry)
-                && (is_overwritten || self.is_apart(entry))
-        })
-    }
-
-    /// True if the last record alone decides the value of each entry. The contract must take each field from that record or from
-    /// nowhere, and a field that changes may neither get longer nor have a number that its record lacks.
-    fn is_overwritten(&self, entries: &[Entry]) -> bool {
+    /// True if only one value of each total is right. With several, a loss or a duplicate may lead from one to another.
+    pub fn has_one_right_value(&self) -> bool {
         let Totals { judge, destination, .. } = *self;
-        let mut patterns = destination.templates.iter().flat_map(|cause| cause.content.values());
-        let is_replaced = |versions: &[Version]| {
-            let [(_, Some(old)), (Some(by), Some(new))] = versions else { return true };
-            let Some(input) = judge.work(by).map(|work| &judge.ledger.inputs[work]) else {
-                return true;
-            };
-            let is_given = |word: &&str| {
-                !has_digit(word) || input.slots().values().any(|own| is_copy(word, own))
-            };
-            let [old, new] = [old, new].map(joined);
-            differences(&new, &old).into_iter().all(|name| {
-                let [old, new] = [&old, &new].map(|fields| elements(Some(fields), name));
-                (old.is_empty() || new.len() <= old.len()) && new.iter().all(is_given)
-            })
-        };
-        !destination.hides_shares()
-            && !patterns.any(|pattern| pattern.contains("{+") || pattern.contains(SERIAL))
-            && entries.iter().flat_map(|entry| entry.windows(2)).all(is_replaced)
+        if !destination.has_totals() {
+            return true;
+        }
+        let (excused, rejected) = self.excused();
+        let has_share =
+            |class| destination.hides_shares() || destination.shares.contains_key(class);
+        self.extras().all(|work| judge.ledger.defect(work).is_none())
+            && !excused.into_iter().chain(rejected.into_keys()).any(has_share)
     }
 
     /// Returns the unusual records, if there are totals that they may have changed.
@@ -203,19 +170,22 @@ impl<'t> Totals<'t> {
         own.map(|work| &ledger.inputs[work])
     }
 
+    /// True if one of those has this text.
+    pub(super) fn is_in_unusual(&self, text: &str) -> bool {
+        self.unusual().any(|input| {
+            input.has_value(text) || payload(&input.content).any(|own| own.value.contains(text))
+        })
+    }
+
     /// True if no unusual record concerns an entry: it has a name that all of its own records have and none of those, such as an account.
-    fn is_apart(&self, entry: &[Version]) -> bool {
+    pub(super) fn is_apart(&self, entry: &[Version]) -> bool {
         let works = entry.iter().filter_map(|(by, _)| self.judge.work(by.as_ref()?));
         let inputs = Vec::from_iter(works.map(|work| &self.judge.ledger.inputs[work]));
         let is_name = |name: &str| {
-            let has_name = |unusual: &Input| {
-                unusual.has_value(name)
-                    || payload(&unusual.content).any(|own| own.value.contains(name))
-            };
             name.parse::<f64>().is_err()
                 && goal(entry).is_some_and(|all| all.values().any(|own| own.contains(name)))
                 && inputs.iter().all(|input| input.has_value(name))
-                && !self.unusual().any(has_name)
+                && !self.is_in_unusual(name)
         };
         inputs.first().is_some_and(|first| {
             first.key().chain(payload(&first.content)).any(|field| is_name(&field.value))
@@ -516,7 +486,7 @@ impl<'t> Totals<'t> {
             };
             let growths = beyond.iter().map(|name| self.growth(entry, &found, name, excused));
             let growths: Option<Vec<_>> = growths.collect();
-            if growths.is_some() && self.may_be_compensation(entry, &found, excused) {
+            if growths.is_some() && self.may_be_compensation(entry, excused) {
                 let what = format!(
                     "a total is too high after an input has failed, by a retry or by a wrong compensation: {what}"
                 );
@@ -729,39 +699,21 @@ impl<'t> Totals<'t> {
         names.map(|name| self.is_beyond(entry, found, name)?.then(|| name.clone())).collect()
     }
 
-    /// True if an entry was too high at the end of a round in which one of its inputs has failed.
+    /// True if one of the inputs of an entry has failed, so that an excess may be its compensation.
     ///
     /// A further write with a usual share is a retry if the work on its input is then completed. For one that has failed, it may as
     /// well be a compensation with the wrong sign, which repeats no work. Redeliveries prove nothing, since a record is delivered
     /// with its whole batch, and may not have been processed.
-    fn may_be_compensation(
-        &self,
-        entry: &[Version],
-        found: &Versions<'_>,
-        excused: &BTreeSet<&Class>,
-    ) -> bool {
-        let Totals { judge: judge @ Judge { ledger, spec, .. }, destination, .. } = *self;
-        let began = |class: &Class| Some(ledger.inputs[judge.work(class)?].event);
-        let has_share = |class: &&&Class| {
-            destination.hides_shares() || entry.iter().any(|(by, _)| by.as_ref() == Some(**class))
+    fn may_be_compensation(&self, entry: &[Version], excused: &BTreeSet<&Class>) -> bool {
+        let Totals { judge, destination, .. } = *self;
+        let has_share = |class: &Class| {
+            destination.hides_shares() || entry.iter().any(|(by, _)| by.as_ref() == Some(class))
         };
-        let is_beyond_after = |failed: EventId| {
-            let ends = &ledger.beginnings.ends_of_rounds;
-            let Some(&end) = ends.iter().find(|end| **end > failed) else { return true };
-            let is_later = |(by, _): &Version| by.as_ref().and_then(began) > Some(end);
-            let entry = &entry[..entry.iter().position(is_later).unwrap_or(entry.len())];
-            let found = Vec::from_iter(found.iter().copied().filter(|(own, _)| own.event < end));
-            self.beyond(entry, &found).is_some()
-        };
-        !spec.setup.contract.waives(Untested::Compensation(&destination.name))
-            && excused
-                .iter()
-                .filter(has_share)
-                .filter_map(|class| began(class))
-                .any(is_beyond_after)
+        !judge.spec.setup.contract.waives(Untested::Compensation(&destination.name))
+            && excused.iter().any(|class| judge.work(class).is_some() && has_share(class))
     }
 
-    /// Explains one of those; `None` if no repeated work leads there. A share is repeated only with a redelivery or a further
+    /// Explains a field that has gone too far; `None` if no repeated work leads there. A share is repeated only with a redelivery or a further
     /// write. A handler may also have added it twice before one write, but nothing shows that.
     fn growth(
         &self,

@@ -426,7 +426,6 @@ fn a_further_share_in_the_round_of_a_failed_record_may_be_a_wrong_compensation()
             ("", format!("{further}; {end}"), true),
             ("", format!("{further}; {end} 2; 3"), true),
             ("", format!("{further}; {end} calm; 2"), true),
-            ("", format!("{end} calm; 2; {further}"), false),
             (waiver, format!("{further}; {end}"), false),
         ] {
             let rest = format!("3; {own}; fault; {rest}");
@@ -435,6 +434,48 @@ fn a_further_share_in_the_round_of_a_failed_record_may_be_a_wrong_compensation()
             assert_eq!(verdict.contains("Excess"), !is_asked, "{rest}: {verdict}");
         }
     }
+}
+
+#[test]
+fn a_round_follows_only_if_a_total_would_show_its_loss_or_duplicate() {
+    let total = |sum: u64| format!("table/0 name=revenue sum={sum};");
+    let program = |record, now| format!("{};{}", sum(record, now), write("POST", RIGHT, record));
+    let usual = write("POST", RIGHT, 3);
+    let ends = [
+        usual.clone(),
+        format!("{usual} 4 malformed;"),
+        write("POST/rejects", RIGHT, 3),
+        "dlq id=order-3 n=3 sku=lamp;".to_owned(),
+    ];
+    let permits = format!("{PERMITS_DLQ}\n{PERMITS_REJECTION}");
+    let waives = format!("{permits}\nwaive.'further writes to table' = 'no'");
+    let mut hidden = Vec::new();
+    for lines in ["", &permits, &waives].map(|lines| format!("{lines}\n{REJECTS}")) {
+        let plan = plan(&format!("[contract.billing]\n{lines}"));
+        let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+        for (end, sum) in ends.iter().flat_map(|end| [75, 100, 125].map(|sum| (end, sum))) {
+            let round = format!("3; fault; {end} {}", total(sum));
+            let trial = apply(&plan, Some(&spec), &(steps(program, &ALL[..3], 400) + &round)).0;
+            let logs = &FinalLogs::default();
+            let goes_on = trial.deviations(logs).is_empty() && trial.inexact_total(logs).is_none();
+            assert!(goes_on || (end, sum) != (&usual, 100), "{lines}: {round}");
+            for (next, how) in [(sum - 25, "Shortfall"), (sum + 25, "Excess")] {
+                let rest = format!("{round} calm; fault; 2; {}", total(next));
+                if goes_on && !judge_with(&lines, program, &ALL[..3], &rest).contains(how) {
+                    hidden.push(rest);
+                }
+            }
+        }
+    }
+    assert_eq!(hidden, [""; 0]);
+}
+
+#[test]
+fn a_violation_does_not_replace_the_question_about_a_total_after_unusual_records() {
+    let program = |record, _| write("POST", RIGHT, record) + "POST text=hello";
+    let rest = write("4 unusual value.sku=null; 3; POST", RIGHT, 3) + "POST id=order-2 amount=7";
+    let verdict = judge_with("", program, &ALL[..3], &rest);
+    assert!(verdict.contains("Unexpected") && verdict.contains("effect of unusual"), "{verdict}");
 }
 
 #[test]
@@ -464,6 +505,9 @@ fn a_right_total_proves_nothing_if_an_unusual_record_may_have_added_to_it() {
     let latest: Program = |record, _| format!("table/{} id=order-{record}", record % 2);
     assert!(!is_asked("", by_key, ALL, "4 unusual value.sku=null"));
     assert!(!is_asked("", latest, ALL, "4 unusual value.sku=null; table/0 id=order-4"));
+    assert!(!is_asked("", latest, ALL, "4 unusual value.sku=null; table/7 id=order-4"));
+    assert!(is_asked("", latest, ALL, "4 unusual value.sku=null; 3; table/7 id=order-3"));
+    assert!(is_asked("", by_key, ALL, "4 unusual value.sku=null; 3; table/7 name=key-1 sum=25"));
     assert!(is_asked("", latest, &ALL[..3], "4 unusual value.sku=null; 3"));
 }
 

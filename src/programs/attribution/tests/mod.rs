@@ -19,8 +19,8 @@ use retrial_scenario::{Scenario, contracts};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::{
-    Attribution, FinalLogs, FurtherRuns, Observation, PlantedIds, Proposal, Recording, SerialRun,
-    Spec, judge::ids::Ids, propose,
+    Attribution, Derived, FinalLogs, FurtherRuns, Observation, PlantedIds, Proposal, Recording,
+    SerialRun, Spec, judge::ids::Ids, propose,
 };
 
 fn plan(keys: &str) -> Arc<Plan> {
@@ -232,7 +232,8 @@ fn spec(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Spec {
     )
 }
 
-fn fold(plan: &Arc<Plan>, spec: Option<&Arc<Spec>>, steps: &str) -> Vec<ProgramEvent> {
+/// Returns the attribution of a trial that has not ended, and what it has derived so far.
+fn apply(plan: &Arc<Plan>, spec: Option<&Arc<Spec>>, steps: &str) -> (Attribution, Vec<Derived>) {
     let mut attribution = Attribution::new(
         plan,
         &spec.map(|it| ("billing".into(), Arc::clone(it))).into_iter().collect(),
@@ -244,6 +245,11 @@ fn fold(plan: &Arc<Plan>, spec: Option<&Arc<Spec>>, steps: &str) -> Vec<ProgramE
         .filter_map(|event| Observation::of(event, plan))
         .flat_map(|observed| attribution.apply(&observed))
         .collect();
+    (attribution, derived)
+}
+
+fn fold(plan: &Arc<Plan>, spec: Option<&Arc<Spec>>, steps: &str) -> Vec<ProgramEvent> {
+    let (mut attribution, derived) = apply(plan, spec, steps);
     derived
         .into_iter()
         .chain(attribution.finish(&FinalLogs::default()))

@@ -44,6 +44,11 @@ impl Attributor {
         cached(&self.last, changed, || self.attribution.lock().deviations(&FinalLogs::default()))
     }
 
+    /// See [`Attribution::inexact_total`].
+    pub fn inexact_total(&self) -> Option<Arc<str>> {
+        self.attribution.lock().inexact_total(&FinalLogs::default())
+    }
+
     /// See [`Attribution::has_obscured_totals`].
     pub fn has_obscured_totals(&self) -> bool {
         self.attribution.lock().has_obscured_totals()

@@ -196,6 +196,10 @@ impl Host for Real {
         self.with(driver).deviations()
     }
 
+    fn inexact_total(&self) -> Option<Arc<str>> {
+        self.attributor.as_ref()?.inexact_total()
+    }
+
     fn unhealed(&self) -> Option<String> {
         self.servers.unready().map(|name| format!("{name} accepts no connections"))
     }

@@ -180,6 +180,12 @@ impl<'a> TimelineWriter<'a> {
             EventKind::Trial(TrialEvent::IdleTimeout { what }) => {
                 line(event, "idle", what).tone(Tone::Warning).last()
             }
+            EventKind::Trial(TrialEvent::InexactTotal { output }) => {
+                let text = format!(
+                    "no further step fires: a total of {output} could hide the damage of another fault"
+                );
+                line(event, "ends", text).tone(Tone::Warning).last()
+            }
             EventKind::Trial(TrialEvent::NoProgress { what }) => {
                 line(event, "✗ STUCK", what).tone(Tone::Bad).last()
             }

@@ -92,6 +92,10 @@ impl Nemesis {
         self.agenda.lock().board.has_milestones(&self.plan.steps)
     }
 
+    pub(crate) fn is_between_faults(&self) -> bool {
+        self.agenda.lock().board.is_between_faults(&self.plan.steps)
+    }
+
     pub(crate) fn awaited_since(&self, name: EventName) -> Option<Instant> {
         Some(Instant::default() + self.agenda.lock().board.awaited_since(name)?)
     }

@@ -167,6 +167,13 @@ impl Board {
             .any(|it| it.watch.event.is_milestone() && !self.is_missed(it.step, steps))
     }
 
+    /// True if a step has injected a fault, and another may yet do so.
+    pub(super) fn is_between_faults(&self, steps: &[Step]) -> bool {
+        let faults = || (0..steps.len()).filter(|step| !steps[*step].action.is_routine());
+        faults().any(|step| self.fired[step])
+            && faults().any(|step| !self.fired[step] && !self.is_missed(step, steps))
+    }
+
     /// Records that a step was due and could not act. Neither it nor the steps that wait for it will fire.
     pub(super) fn miss(&mut self, step: usize, why: String) {
         self.missed.insert(step, why);

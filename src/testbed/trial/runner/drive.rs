@@ -105,6 +105,11 @@ pub trait Host {
         Vec::new()
     }
 
+    /// Returns an output whose totals could hide the damage of a further fault.
+    fn inexact_total(&self) -> Option<Arc<str>> {
+        None
+    }
+
     /// Describes a server that has not recovered yet.
     fn unhealed(&self) -> Option<String> {
         None

@@ -115,6 +115,11 @@ impl Driver<'_> {
         }
         if self.has_lost_a_program() || !self.host.deviations(self).is_empty() {
             Next::End
+        } else if nemesis.is_between_faults()
+            && let Some(output) = self.host.inexact_total()
+        {
+            self.record(TrialEvent::InexactTotal { output });
+            Next::End
         } else {
             Next::Record(Quiescent)
         }

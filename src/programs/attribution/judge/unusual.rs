@@ -1,9 +1,11 @@
-//! A lower bound for a total or a count to which unusual records have added unknown shares.
+//! Judges a total or a count to which unusual records have added unknown shares.
+//!
+//! An unusual record may add anything to a sum, such as the very share that another has lost. So the right value proves something only
+//! in an entry that none of them concerns, or in one that each record overwrites. Any other total is a question, and has a lower bound.
 //!
 //! No write has the share of a record that was sent after it. So if every record of the serial run moves a sum in one direction, it must
 //! from any moment on grow at least by the shares of the records that were sent since. The serial run does not show that a total is a
-//! sum: it may be a mean, or have a limit that only unusual records reach. So a total below its bound is a question. A loss can hide
-//! behind what unusual records add at the same time, so meeting the bound proves nothing.
+//! sum: it may be a mean, or have a limit that only unusual records reach. So a total below its bound is a further question.
 
 use std::collections::BTreeSet;
 
@@ -11,11 +13,13 @@ use retrial_history::{Deviation, EventId};
 use retrial_plan::Untested;
 
 use crate::judge::{
-    ledger::Input,
+    alternatives::is_copy,
+    ids::has_digit,
+    ledger::{Input, Write},
     serial::Class,
     spec::{Entry, Version},
-    template::{number, quoted},
-    totals::{Excuse, Finding, Totals, Versions, goal},
+    template::{Fields, SERIAL, differences, number, quoted},
+    totals::{Excuse, Finding, Pairs, Totals, Versions, elements, goal, joined, last},
 };
 
 /// From here on, a double no longer changes by 1, and a 64-bit integer is about to overflow.
@@ -24,9 +28,65 @@ const MAX_EXACT: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
 /// The least of the large numbers that unusual records have.
 const LARGE: f64 = i32::MAX as f64;
 
-/// Describes a total that is below its bound after unusual records.
-pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
-    totals.unusual().next()?;
+/// Returns the questions about the totals of one destination. No violation replaces them, because that may be allowed or accepted.
+pub(crate) fn check(totals: &Totals<'_>) -> Vec<Finding> {
+    let Totals { judge, destination, .. } = *totals;
+    if destination.asked.is_some() || totals.unusual().next().is_none() {
+        return Vec::new();
+    }
+    let (pairs, further) =
+        destination.entries.as_ref().map(|own| totals.pair(own)).unwrap_or_default();
+    let is_asked = !judge.spec.setup.contract.waives(Untested::UnusualShares)
+        && !is_complete(totals, &pairs, &further);
+    let hidden = is_asked.then(|| shortfall("it may hide a loss", None, Excuse::UnusualShares));
+    hidden.into_iter().chain(below_bound(totals, &pairs)).collect()
+}
+
+/// True if the entries show that they have the work of all ordinary records and no other, whatever unusual ones have done.
+fn is_complete(totals: &Totals<'_>, pairs: &Pairs<'_, '_>, further: &[Versions<'_>]) -> bool {
+    let Some(entries) = &totals.destination.entries else { return false };
+    let is_ordinary = |write: &Write| totals.judge.bad_records(write).is_empty();
+    let is_overwritten = is_overwritten(totals, entries);
+    !further.iter().filter_map(last).any(|entry| has_ordinary_name(totals, entry))
+        && pairs.iter().all(|(entry, found)| {
+            let latest = found.iter().rfind(|(write, _)| is_ordinary(write));
+            latest.and_then(|(_, value)| *value) == goal(entry)
+                && (is_overwritten || totals.is_apart(entry))
+        })
+}
+
+/// True if an entry has a text that only ordinary records have, such as an id or an account, so that no unusual one has made it.
+fn has_ordinary_name(totals: &Totals<'_>, entry: &Fields) -> bool {
+    let fields = totals.judge.ledger.inputs.iter().flat_map(|input| &input.content.fields);
+    let mut names = fields.map(|field| &*field.value).filter(|name| name.parse::<f64>().is_err());
+    names.any(|name| entry.values().any(|own| own.contains(name)) && !totals.is_in_unusual(name))
+}
+
+/// True if the last record alone decides the value of each entry. The contract must take each field from that record or from
+/// nowhere, and a field that changes may neither get longer nor have a number that its record lacks.
+fn is_overwritten(totals: &Totals<'_>, entries: &[Entry]) -> bool {
+    let Totals { judge, destination, .. } = *totals;
+    let mut patterns = destination.templates.iter().flat_map(|cause| cause.content.values());
+    let is_replaced = |versions: &[Version]| {
+        let [(_, Some(old)), (Some(by), Some(new))] = versions else { return true };
+        let Some(input) = judge.work(by).map(|work| &judge.ledger.inputs[work]) else {
+            return true;
+        };
+        let is_given =
+            |word: &&str| !has_digit(word) || input.slots().values().any(|own| is_copy(word, own));
+        let [old, new] = [old, new].map(joined);
+        differences(&new, &old).into_iter().all(|name| {
+            let [old, new] = [&old, &new].map(|fields| elements(Some(fields), name));
+            (old.is_empty() || new.len() <= old.len()) && new.iter().all(is_given)
+        })
+    };
+    !destination.hides_shares()
+        && !patterns.any(|pattern| pattern.contains("{+") || pattern.contains(SERIAL))
+        && entries.iter().flat_map(|entry| entry.windows(2)).all(is_replaced)
+}
+
+/// Describes a total that is below its bound.
+fn below_bound(totals: &Totals<'_>, pairs: &Pairs<'_, '_>) -> Option<Finding> {
     let Totals { judge, destination, .. } = *totals;
     let versions = destination.entries.iter().flatten().flatten().map(|(by, _)| by);
     let causes = versions.chain(destination.unnamed.values().flatten()).flatten();
@@ -50,15 +110,14 @@ pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
     let bounds = Bounds { totals, excused };
     match &destination.entries {
         Some(entries) => {
-            let mut pairs = totals.pair(entries).0.into_iter();
-            pairs.find_map(|(entry, found)| bounds.of_entry(entries, entry, &found))
+            pairs.iter().find_map(|(entry, found)| bounds.of_entry(entries, entry, found))
         }
         None => bounds.of_count(causes),
     }
 }
 
-fn shortfall(what: String, write: Option<EventId>) -> Finding {
-    Finding { unless: Some(Excuse::Limit), ..Finding::new(Some(Deviation::Shortfall), what, write) }
+fn shortfall(what: impl Into<String>, write: Option<EventId>, unless: Excuse) -> Finding {
+    Finding { unless: Some(unless), ..Finding::new(Some(Deviation::Shortfall), what, write) }
 }
 
 struct Bounds<'b> {
@@ -93,7 +152,7 @@ impl Bounds<'_> {
                 "since {input} was sent, the number of outputs is {actual} instead of at least {expected}"
             );
             let last = writes.last().map(|write| write.event);
-            (actual < expected).then(|| shortfall(what, last))
+            (actual < expected).then(|| shortfall(what, last, Excuse::Limit))
         })
     }
 
@@ -143,7 +202,7 @@ impl Bounds<'_> {
                     "in `{}`, {name} has not reached {bound} with the records since {input}",
                     quoted(actual)
                 );
-                is_short.then(|| shortfall(what, Some(write.event)))
+                is_short.then(|| shortfall(what, Some(write.event), Excuse::Limit))
             })
         })
     }
