@@ -277,6 +277,13 @@ fn the_errors_of_two_rounds_do_not_cancel_out_in_a_total() {
     assert_has(&report, &["✗ billing loses work", "under a tombstone"]);
 }
 
+#[test]
+#[ignore = "needs Python"]
+fn a_later_duplicate_does_not_make_up_for_a_record_that_kafka_has_lost() {
+    let flags = "--only=leader-stop,coordinator-crash --set=groups.billing.members=1";
+    assert_has(&check("ticks", 1, flags), &["✗ billing loses work"]);
+}
+
 const WAIVES_SHARES: &str = "--expect=the effect of unusual records on totals=best-effort";
 
 /// Sends only unusual records, whose share of the totals is waived.

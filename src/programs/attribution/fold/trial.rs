@@ -3,10 +3,11 @@
 use std::{
     cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     sync::Arc,
 };
 
-use retrial_history::{Change, Delivery, Deviation, RecordId, Source};
+use retrial_history::{Change, Delivery, Deviation, EventId, RecordId, Source};
 use retrial_plan::{Irregularity, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -15,7 +16,12 @@ use super::{
     subject::{Derived, Role, Subject},
 };
 use crate::{
-    judge::{declared::Declared, ledger::Origin, spec::Spec, totals::Excuse},
+    judge::{
+        declared::Declared,
+        ledger::Origin,
+        spec::Spec,
+        totals::{Excuse, Totals},
+    },
     propose::PlantedIds,
     recording::{Fact, FinalLogs, Observation},
 };
@@ -154,6 +160,18 @@ impl Attribution {
     /// or lead from one right value to another, as when a loss looks like the missing share of a dead letter.
     pub fn inexact_total(&self, logs: &FinalLogs) -> Option<Arc<str>> {
         self.subjects.iter().find_map(|subject| subject.inexact_total(logs, &self.topics))
+    }
+
+    /// Returns the periods in which [`Self::deviations`] and [`Self::inexact_total`] may have been wrong, for lack of the final logs.
+    pub fn misjudged(&self, logs: &FinalLogs) -> Vec<Range<EventId>> {
+        let all = self.subjects.iter().flat_map(|subject| {
+            let (judge, name, sent) = (&subject.judge(), &*subject.name, &self.topics);
+            let own = subject.spec.of_work();
+            Vec::from_iter(own.flat_map(|destination| {
+                Totals { judge, name, destination, logs, sent }.misjudged()
+            }))
+        });
+        all.collect()
     }
 
     /// True if unusual records may have added to a total, so that [`Self::deviations`] may miss a shortfall.

@@ -6,6 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     sync::Arc,
 };
 
@@ -158,8 +159,34 @@ impl<'t> Totals<'t> {
         let (excused, rejected) = self.excused();
         let has_share =
             |class| destination.hides_shares() || destination.shares.contains_key(class);
-        self.extras().all(|work| judge.ledger.defect(work).is_none())
+        // Without the waiver, whatever another bad record may have added is a question.
+        let may_add = Doubt::OfBadRecord.is_waived(judge, &destination.name)
+            && self.extras().any(|work| judge.ledger.defect(work).is_some());
+        !may_add
+            && self.unusual().next().is_none()
             && !excused.into_iter().chain(rejected.into_keys()).any(has_share)
+    }
+
+    /// Returns the periods in which a total was not what the program's writes suggest, because Kafka has lost or repeated a record.
+    pub fn misjudged(&self) -> Vec<Range<EventId>> {
+        const END: EventId = EventId(u32::MAX);
+        let Totals { judge: judge @ Judge { ledger, .. }, destination, logs, .. } = *self;
+        if !destination.has_totals() {
+            return Vec::new();
+        }
+        let writes = ledger.writes_to(&destination.name).filter_map(|write| {
+            let is_counted = || write.unmatched.iter().any(|item| item.named.is_empty());
+            let end = write.next.map_or(END, |next| ledger.writes[next].event);
+            match destination.entries {
+                Some(_) => (write.copies(logs) == 0).then_some(write.event..end),
+                None => (write.copies(logs) != 1 && is_counted()).then_some(write.event..END),
+            }
+        });
+        // An input that Kafka has lost after its delivery may or may not have a share.
+        let lost = ledger.inputs.iter().enumerate().filter(|(work, input)| {
+            !input.receipts.is_empty() && !self.remains().is_owed(&judge.class(*work))
+        });
+        writes.chain(lost.map(|(_, input)| input.event..END)).collect()
     }
 
     /// Returns the unusual records, if there are totals that they may have changed.

@@ -459,15 +459,42 @@ fn a_round_follows_only_if_a_total_would_show_its_loss_or_duplicate() {
             let logs = &FinalLogs::default();
             let goes_on = trial.deviations(logs).is_empty() && trial.inexact_total(logs).is_none();
             assert!(goes_on || (end, sum) != (&usual, 100), "{lines}: {round}");
+            assert!(goes_on || (end, sum) != (&ends[1], 100) || lines.contains("waive"), "{round}");
             for (next, how) in [(sum - 25, "Shortfall"), (sum + 25, "Excess")] {
                 let rest = format!("{round} calm; fault; 2; {}", total(next));
-                if goes_on && !judge_with(&lines, program, &ALL[..3], &rest).contains(how) {
+                let is_shown =
+                    |verdict: String| verdict.contains(how) || verdict.contains("bad records");
+                if goes_on && !is_shown(judge_with(&lines, program, &ALL[..3], &rest)) {
                     hidden.push(rest);
                 }
             }
         }
     }
     assert_eq!(hidden, [""; 0]);
+}
+
+#[test]
+fn a_total_is_misjudged_while_it_rests_on_a_record_that_kafka_has_lost_or_repeated() {
+    let count: Program = |_, _| "topic~ticks event=sale".into();
+    let value: Program = |_, now| format!("topic~sums/0 key=all value.sum={}", now % 100 + 1);
+    let named: Program = |record, _| write("topic~bills", RIGHT, record);
+    // With the number of writes in that period.
+    for (program, copies, expected) in
+        [(count, 0, 4), (count, 2, 4), (count, 1, 0), (named, 0, 0), (value, 2, 0), (value, 0, 1)]
+    {
+        let (plan, steps) = (plan(""), steps(program, ALL, 400));
+        let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+        let history = history(&plan, &steps);
+        let writes = Vec::from_iter(history.events.iter().filter_map(|event| {
+            let ProgramEvent::Output(output) = event.kind.program()? else { return None };
+            Some((event.id, output.record.clone()?))
+        }));
+        let logs = FinalLogs { copies: [(writes[0].1.clone(), copies)].into(), required: None };
+        let periods = apply(&plan, Some(&spec), &steps).0.misjudged(&logs);
+        let within =
+            writes.iter().filter(|(event, _)| periods.iter().any(|own| own.contains(event)));
+        assert_eq!(within.count(), expected, "{steps} with {copies}");
+    }
 }
 
 #[test]

@@ -167,11 +167,17 @@ impl Board {
             .any(|it| it.watch.event.is_milestone() && !self.is_missed(it.step, steps))
     }
 
-    /// True if a step has injected a fault, and another may yet do so.
+    /// True if a round has injected a fault, and another round or fault is to come. If the fault is only in the timing of a round's
+    /// input, a note marks it.
     pub(super) fn is_between_faults(&self, steps: &[Step]) -> bool {
-        let faults = || (0..steps.len()).filter(|step| !steps[*step].action.is_routine());
-        faults().any(|step| self.fired[step])
-            && faults().any(|step| !self.fired[step] && !self.is_missed(step, steps))
+        let is_fault = |step: &Step| !step.action.is_routine();
+        let ends_round =
+            |step: &Step| matches!(step.trigger, Trigger::When { event: EventName::CaughtUp, .. });
+        let (fired, pending): (Vec<_>, Vec<_>) = (0..steps.len())
+            .filter(|index| !self.is_missed(*index, steps))
+            .partition(|index| self.fired[*index]);
+        fired.iter().any(|index| is_fault(&steps[*index]) || steps[*index].is_narration())
+            && pending.iter().any(|index| is_fault(&steps[*index]) || ends_round(&steps[*index]))
     }
 
     /// Records that a step was due and could not act. Neither it nor the steps that wait for it will fire.
