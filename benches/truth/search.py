@@ -30,6 +30,8 @@ SYMPTOMS = {
 }
 # Two calls cannot be atomic. So even this twin is truly wrong if its caller gives up between them.
 ACCEPTED = {"web-second-call": '\n[[accept]]\nfinding = "billing loses work (failed-in-part)"\nreason = "it has no outbox"\n'}
+# No check can know a total after unusual records. So this question is counted apart: it is neither a pass nor an accusation.
+UNKNOWN_TOTAL = "the effect of unusual records on totals"
 LATE = HOME / "late"
 ANSWERS = tomllib.loads((HOME / "answers.toml").read_text())
 # Unrelated lines at the start of a program. They change its timing, its memory layout or its random numbers.
@@ -184,13 +186,16 @@ def measure_bugs(retrial, work, services):
 
 def measure_twins(retrial, work, services):
     """Prints the results of the correct programs. Returns true if none was accused."""
-    accused, costs = 0, []
+    accused, asked, costs = 0, 0, []
     for service in services:
         failures, rounds, seconds = check(retrial, work, service, "base")
-        print_result(service, "ACCUSED" if failures else "passes", failures, rounds, seconds)
-        accused += bool(failures)
+        is_accused = any(not title.startswith(UNKNOWN_TOTAL) for _, title, _ in failures)
+        print_result(service, "ACCUSED" if is_accused else "asked" if failures else "passes", failures, rounds, seconds)
+        accused += is_accused
+        asked += bool(failures) and not is_accused
         costs.append(seconds)
-    print(f"{accused} of {len(services)} twins accused, in a median of {statistics.median(costs):.1f} CPU-seconds")
+    print(f"{accused} of {len(services)} twins accused and {asked} asked about a total, "
+          f"in a median of {statistics.median(costs):.1f} CPU-seconds")
     return accused == 0
 
 

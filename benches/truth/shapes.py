@@ -71,7 +71,6 @@ class Shape:
     value: str | list = TEXT  # a template, or samples
     owes: Callable = lambda order: [order]  # the ledger's entries for an order, in each output
     waived: str = None  # the outputs that the ledger does not cover
-    shares_total: bool = False  # unusual records add to the totals of the others, which a check asks about
     permit: dict = field(default_factory=dict)  # the alternatives of its contract
     server: list = None  # a web service in place of the consumer, with a caller in place of the producer
     keys: int = 5
@@ -140,11 +139,11 @@ SHAPES = [
     Shape("totals-file", DUPLICATED, go("totals-file"), [SAVED], UUID, members=1),
     Shape("totals-put", LOST, go("totals-put"), [SAVED, Output("call", "search", "total")], UUID, members=1,
           services={"search": FAILING}),
-    Shape("running-total", LOST, go("running-total"), [BALANCES], UUID, members=1, waived="file *", shares_total=True),
-    Shape("write-behind", LOST, go("write-behind"), [BALANCES], PRICED, members=1, waived="file *", shares_total=True),
-    Shape("repeated-increment", DUPLICATED, go("repeated-increment"), [BALANCES], UUID, members=1, waived="file *", shares_total=True),
+    Shape("running-total", LOST, go("running-total"), [BALANCES], UUID, members=1, waived="file *"),
+    Shape("write-behind", LOST, go("write-behind"), [BALANCES], PRICED, members=1, waived="file *"),
+    Shape("repeated-increment", DUPLICATED, go("repeated-increment"), [BALANCES], UUID, members=1, waived="file *"),
     Shape("anonymous-calls", LOST, go("anonymous-calls"), [Output("call", "payments", "count")], UUID,
-          services={"payments": FLAKY}, shares_total=True),
+          services={"payments": FLAKY}),
     Shape("file-lines", LOST, go("file-lines"), [Output("file")], WIDE),
     Shape("retry-topic", LOST, go("retry-topic"), value=UUID, topics=["orders", "orders-retry"], services={"rates": FAILING}),
     Shape("two-effects", LOST, go("two-effects"), [CHARGED, INVOICED]),
@@ -200,8 +199,6 @@ def system(shape):
             contract["require.stdout"] = "at-least-once"
         for name in filter(None, [shape.waived, "rates" in shape.services and "GET rates/*"]):
             contract[f'waive."{name}"'] = "the ledger does not cover it"
-        if shape.shares_total:
-            contract['waive."the effect of unusual records on totals"'] = "the bug needs no unusual record"
         tables += [("[groups.billing]", group), ("[contract.billing]", contract)]
     return tables + [(f"[services.{name}]", {"latency": "100ms..300ms", **keys}) for name, keys in shape.services.items()]
 
