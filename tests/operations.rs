@@ -327,8 +327,9 @@ fn a_program_with_state_may_neither_stop_at_an_unusual_record_nor_lose_another()
     ] {
         let all =
             format!("--env=MODE=keeps_balances --only=unusual --expect=skips-malformed {flags}");
-        let flags =
-            ["--records", sample, "--pairs=0", "--fail-fast"].into_iter().chain(all.split(' '));
+        // The order of a customer's unusual records decides whether their balances raise that question. No bug may need it.
+        let fixed = ["--records", sample, "--pairs=0", "--fail-fast", WAIVES_SHARES];
+        let flags = fixed.into_iter().chain(all.split(' '));
         assert_has(&project.check(code, &Vec::from_iter(flags)), &[shown]);
     }
 }

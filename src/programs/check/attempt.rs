@@ -326,6 +326,7 @@ impl Attempt {
     fn answerable(&self, questions: Vec<Question>, shares: &[Question]) -> Vec<Question> {
         let (open, mut others): (Vec<_>, Vec<_>) =
             questions.into_iter().partition(|question| self.leaves_open(question));
+        open.iter().for_each(|question| tracing::debug!(%question, "left open"));
         let is_asked = |Question { of, .. }: &&Question| {
             let contract = self.stage.plan.contract.get(&**of);
             (self.shows_only_stalls() || open.iter().any(|question| question.of == *of))
