@@ -19,7 +19,7 @@ use crate::judge::{
     serial::Class,
     spec::{Entry, Version},
     template::{Fields, SERIAL, differences, number, quoted},
-    totals::{Excuse, Finding, Pairs, Totals, Versions, elements, goal, joined, last},
+    totals::{Excuse, Finding, Pairs, Totals, Versions, elements, goal, joined},
 };
 
 /// From here on, a double no longer changes by 1, and a 64-bit integer is about to overflow.
@@ -47,12 +47,14 @@ fn is_complete(totals: &Totals<'_>, pairs: &Pairs<'_, '_>, further: &[Versions<'
     let Some(entries) = &totals.destination.entries else { return false };
     let is_ordinary = |write: &Write| totals.judge.bad_records(write).is_empty();
     let is_overwritten = is_overwritten(totals, entries);
-    !further.iter().filter_map(last).any(|entry| has_ordinary_name(totals, entry))
-        && pairs.iter().all(|(entry, found)| {
-            let latest = found.iter().rfind(|(write, _)| is_ordinary(write));
-            latest.and_then(|(_, value)| *value) == goal(entry)
-                && (is_overwritten || totals.is_apart(entry))
-        })
+    let mut further = further.iter().filter_map(|found| found.last());
+    !further.any(|(write, entry)| {
+        is_ordinary(write) && entry.is_some_and(|own| has_ordinary_name(totals, own))
+    }) && pairs.iter().all(|(entry, found)| {
+        let latest = found.iter().rfind(|(write, _)| is_ordinary(write));
+        latest.and_then(|(_, value)| *value) == goal(entry)
+            && (is_overwritten || totals.is_apart(entry))
+    })
 }
 
 /// True if an entry has a text that only ordinary records have, such as an id or an account, so that no unusual one has made it.
