@@ -318,19 +318,22 @@ fn the_records_around_an_unusual_one_are_owed_although_a_total_is_not_known() {
 fn a_program_with_state_may_neither_stop_at_an_unusual_record_nor_lose_another() {
     let project = Project::new(&[("main.py", PROGRAM)]);
     let sample = r#"{"topic": "orders", "key": "CUS-77310", "payload": {"id": "ORD-10482", "customer": "CUS-77310", "amount": 25}}"#;
-    for (flags, code, shown) in [
-        ("--env=SENDS=yes", 0, "✓ billing loses nothing"),
-        ("--env=EXITS=yes", 1, "✗ billing stops at a bad record"),
-        ("--env=BUG=yes", 1, "table balances in books.db: lost"),
-        ("--env=BUG=yes --env=SENDS=yes", 1, "POST payments/charges: lost"),
-        ("--env=BUG=yes --env=FORWARDS=yes", 1, "lacks its usual output at table balances"),
+    let check = |code, flags: &[&str]| {
+        let fixed = "--env=MODE=keeps_balances --only=unusual --expect=skips-malformed --pairs=0 --fail-fast";
+        let all = fixed.split(' ').chain(["--records", sample]).chain(flags.iter().copied());
+        project.check(code, &Vec::from_iter(all))
+    };
+    // Nothing shows which record has made the balance without a customer. That is all that keeps the correct program from a pass.
+    let question = ["the effect of unusual records on totals", "FAIL 1 question to answer"];
+    assert_has(&check(1, &["--env=SENDS=yes"]), &question);
+    assert_has(&check(0, &["--env=SENDS=yes", WAIVES_SHARES]), &["✓ billing loses nothing"]);
+    for (flags, shown) in [
+        ("--env=EXITS=yes", "✗ billing stops at a bad record"),
+        ("--env=BUG=yes", "table balances in books.db: lost"),
+        ("--env=BUG=yes --env=SENDS=yes", "POST payments/charges: lost"),
+        ("--env=BUG=yes --env=FORWARDS=yes", "lacks its usual output at table balances"),
     ] {
-        let all =
-            format!("--env=MODE=keeps_balances --only=unusual --expect=skips-malformed {flags}");
-        // The order of a customer's unusual records decides whether their balances raise that question. No bug may need it.
-        let fixed = ["--records", sample, "--pairs=0", "--fail-fast", WAIVES_SHARES];
-        let flags = fixed.into_iter().chain(all.split(' '));
-        assert_has(&project.check(code, &Vec::from_iter(flags)), &[shown]);
+        assert_has(&check(1, &Vec::from_iter(flags.split(' '))), &[shown]);
     }
 }
 

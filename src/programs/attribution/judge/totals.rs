@@ -198,7 +198,7 @@ impl<'t> Totals<'t> {
     }
 
     /// True if one of those has this text.
-    pub(super) fn is_in_unusual(&self, text: &str) -> bool {
+    fn is_in_unusual(&self, text: &str) -> bool {
         self.unusual().any(|input| {
             input.has_value(text) || payload(&input.content).any(|own| own.value.contains(text))
         })

@@ -18,8 +18,8 @@ use crate::judge::{
     ledger::{Input, Write},
     serial::Class,
     spec::{Entry, Version},
-    template::{Fields, SERIAL, differences, number, quoted},
-    totals::{Excuse, Finding, Pairs, Totals, Versions, elements, goal, joined},
+    template::{SERIAL, differences, number, quoted},
+    totals::{Excuse, Finding, Pairs, Totals, Versions, elements, goal, joined, last},
 };
 
 /// From here on, a double no longer changes by 1, and a 64-bit integer is about to overflow.
@@ -47,21 +47,14 @@ fn is_complete(totals: &Totals<'_>, pairs: &Pairs<'_, '_>, further: &[Versions<'
     let Some(entries) = &totals.destination.entries else { return false };
     let is_ordinary = |write: &Write| totals.judge.bad_records(write).is_empty();
     let is_overwritten = is_overwritten(totals, entries);
-    let mut further = further.iter().filter_map(|found| found.last());
-    !further.any(|(write, entry)| {
-        is_ordinary(write) && entry.is_some_and(|own| has_ordinary_name(totals, own))
-    }) && pairs.iter().all(|(entry, found)| {
-        let latest = found.iter().rfind(|(write, _)| is_ordinary(write));
-        latest.and_then(|(_, value)| *value) == goal(entry)
-            && (is_overwritten || totals.is_apart(entry))
-    })
-}
-
-/// True if an entry has a text that only ordinary records have, such as an id or an account, so that no unusual one has made it.
-fn has_ordinary_name(totals: &Totals<'_>, entry: &Fields) -> bool {
-    let fields = totals.judge.ledger.inputs.iter().flat_map(|input| &input.content.fields);
-    let mut names = fields.map(|field| &*field.value).filter(|name| name.parse::<f64>().is_err());
-    names.any(|name| entry.values().any(|own| own.contains(name)) && !totals.is_in_unusual(name))
+    // An entry that nothing attributes to an unusual record may be another's.
+    let mut further = further.iter().filter(|found| last(found).is_some()).flatten();
+    !further.any(|(write, _)| is_ordinary(write))
+        && pairs.iter().all(|(entry, found)| {
+            let latest = found.iter().rfind(|(write, _)| is_ordinary(write));
+            latest.and_then(|(_, value)| *value) == goal(entry)
+                && (is_overwritten || totals.is_apart(entry))
+        })
 }
 
 /// True if the last record alone decides the value of each entry. The contract must take each field from that record or from

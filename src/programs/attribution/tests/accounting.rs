@@ -534,6 +534,13 @@ fn a_right_total_proves_nothing_if_an_unusual_record_may_have_added_to_it() {
     assert!(!is_asked("", latest, ALL, "4 unusual value.sku=null; table/0 id=order-4"));
     assert!(!is_asked("", latest, ALL, "4 unusual value.sku=null; table/7 id=order-4"));
     assert!(is_asked("", latest, ALL, "4 unusual value.sku=null; 3; table/7 id=order-3"));
+    assert!(is_asked("", latest, ALL, "4 unusual value.sku=null; 3; table/7 id=-3"));
+    assert!(is_asked(
+        "",
+        latest,
+        ALL,
+        "4 unusual value.sku=null; table/7 id=3; table/7 id=order-4"
+    ));
     // The key of an unusual record may begin with that of another.
     assert!(!is_asked(
         "",
