@@ -30,7 +30,8 @@ SYMPTOMS = {
 }
 # Two calls cannot be atomic. So even this twin is truly wrong if its caller gives up between them.
 ACCEPTED = {"web-second-call": '\n[[accept]]\nfinding = "billing loses work (failed-in-part)"\nreason = "it has no outbox"\n'}
-# No check can know a total after unusual records. So this question is counted apart: it is neither a pass nor an accusation.
+# Unusual records add to the totals of these twins, so no check can know them. The question is neither a pass nor an accusation.
+SHARE_TOTALS = {"running-total", "write-behind", "repeated-increment", "anonymous-calls"}
 UNKNOWN_TOTAL = "the effect of unusual records on totals"
 LATE = HOME / "late"
 ANSWERS = tomllib.loads((HOME / "answers.toml").read_text())
@@ -189,7 +190,7 @@ def measure_twins(retrial, work, services):
     accused, asked, costs = 0, 0, []
     for service in services:
         failures, rounds, seconds = check(retrial, work, service, "base")
-        is_accused = any(not title.startswith(UNKNOWN_TOTAL) for _, title, _ in failures)
+        is_accused = any(service.name not in SHARE_TOTALS or not title.startswith(UNKNOWN_TOTAL) for _, title, _ in failures)
         print_result(service, "ACCUSED" if is_accused else "asked" if failures else "passes", failures, rounds, seconds)
         accused += is_accused
         asked += bool(failures) and not is_accused
