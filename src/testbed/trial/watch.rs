@@ -50,7 +50,13 @@ impl EventMatcher {
     pub(crate) fn progress(&self) -> String {
         let of = self.of.as_ref().map(|of| format!(" of {of}")).unwrap_or_default();
         let record = self.record.as_ref().map(|at| format!(" at {at}")).unwrap_or_default();
-        format!("{}{of}{record} reached {} of {}", self.event, self.seen, self.count)
+        let why = match self.event {
+            EventName::Quiescent => {
+                ". No round follows one that leaves work undone, or a total that may be wrong"
+            }
+            _ => "",
+        };
+        format!("{}{of}{record} reached {} of {}{why}", self.event, self.seen, self.count)
     }
 }
 
