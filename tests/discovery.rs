@@ -38,10 +38,15 @@ impl Project {
     #[track_caller]
     fn check_with(&self, mut command: Command, code: i32, arguments: &[&str]) -> String {
         command.current_dir(self.0.path()).arg("check").args(arguments);
-        let output = command.arg("--").arg(python()).arg(self.1).output().unwrap();
-        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{printed}");
-        printed.split_whitespace().collect::<Vec<_>>().join(" ")
+        printed(command.arg("--").arg(python()).arg(self.1), code)
+    }
+
+    /// Like [`Self::check`], for a scenario file whose group has this name.
+    #[track_caller]
+    pub fn run(&self, code: i32, file: &str, group: &str) -> String {
+        let program = format!("--set=groups.{group}.program=[{:?}, {:?}]", python(), self.1);
+        let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
+        printed(command.current_dir(self.0.path()).args(["run", file, &program]), code)
     }
 
     /// Returns the number of trials of a discovery that succeeds, and all that it prints.
@@ -65,6 +70,15 @@ impl Project {
     pub fn read(&self, name: &str) -> String {
         fs::read_to_string(self.0.path().join(name)).unwrap()
     }
+}
+
+/// Returns all that a command prints, on one line. It has to end with this exit code.
+#[track_caller]
+fn printed(command: &mut Command, code: i32) -> String {
+    let output = command.output().unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{printed}");
+    printed.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Returns the scenario that is discovered for the consumer.

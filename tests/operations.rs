@@ -282,6 +282,9 @@ fn the_errors_of_two_rounds_do_not_cancel_out_in_a_total() {
 fn a_later_duplicate_does_not_make_up_for_a_record_that_kafka_has_lost() {
     let flags = "--only=leader-stop,coordinator-crash --set=groups.billing.members=1";
     assert_has(&check("ticks", 1, flags), &["✗ billing loses work"]);
+    let scenario = ("ticks.scenario.toml", include_str!("fixtures/programs/ticks.scenario.toml"));
+    let report = Project::new(&[("main.py", PROGRAM), scenario]).run(1, scenario.0, "billing");
+    assert_has(&report, &["the effect of lost or repeated records on topic ticks"]);
 }
 
 const WAIVES_SHARES: &str = "--expect=the effect of unusual records on totals=best-effort";

@@ -7,8 +7,8 @@ use std::{
 };
 
 use retrial_history::{
-    Event, EventId, EventKind, History, Input, MachineEvent, NO_RESPONSE, NodeName, Output,
-    ProgramEvent, RecordId, TrialEvent,
+    Event, EventId, EventKind, History, Input, MachineEvent, NO_RESPONSE, NodeName, Outcome,
+    Output, ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_plan::{EventName, Irregularity, Plan};
 use serde::{Deserialize, Serialize};
@@ -143,6 +143,9 @@ fn sends(history: &History) -> impl Iterator<Item = &RecordId> {
 pub struct FinalLogs {
     /// The number of committed copies of each record that does not have exactly one.
     pub(crate) copies: BTreeMap<RecordId, usize>,
+    /// The records without a copy that were acknowledged, and not aborted. With `acks=0`, each send counts as acknowledged.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) lost: BTreeSet<RecordId>,
     /// By group and producer, the numbers of the records that had to be processed.
     pub(crate) required: Option<BTreeMap<String, BTreeMap<String, BTreeSet<u64>>>>,
 }
@@ -153,6 +156,7 @@ impl FinalLogs {
     pub fn new<'h>(
         history: &History,
         copies: impl Fn(&RecordId) -> usize,
+        may_be_aborted: impl Fn(&RecordId) -> bool,
         required: impl Iterator<Item = (&'h str, (&'h str, u64))>,
     ) -> Self {
         let mut by_group = BTreeMap::<String, BTreeMap<String, BTreeSet<u64>>>::new();
@@ -165,10 +169,14 @@ impl FinalLogs {
                 .insert(number);
         }
         let copies = sends(history).map(|record| (record.clone(), copies(record)));
-        FinalLogs {
-            copies: copies.filter(|(_, count)| *count != 1).collect(),
-            required: Some(by_group),
-        }
+        let copies = BTreeMap::from_iter(copies.filter(|(_, count)| *count != 1));
+        let lost = history.events.iter().filter_map(|event| match event.kind.program()? {
+            ProgramEvent::SendEnded { record, outcome: Outcome::Ok, .. } => {
+                (copies.get(record) == Some(&0) && !may_be_aborted(record)).then(|| record.clone())
+            }
+            _ => None,
+        });
+        FinalLogs { lost: lost.collect(), copies, required: Some(by_group) }
     }
 
     pub(crate) fn copies(&self, record: &RecordId) -> usize {

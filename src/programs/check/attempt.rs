@@ -10,7 +10,7 @@ use retrial_plan::{Action, End, EventName, Expectation, Guarantee, Plan, Span, T
 use retrial_report::Notices;
 use retrial_search::{Anomaly, Find};
 use retrial_trial::ActKind;
-use retrial_types::{SortedMap, SortedSet};
+use retrial_types::SortedSet;
 use retrial_verdicts::{Trial, TrialEnd, Verdict, Violation};
 
 use crate::claims::{Judgement, Origin, Symptom, deviation};
@@ -98,6 +98,14 @@ impl Tried {
     /// True if the record of a violation is from an earlier round, and another fault than its own may have caused it.
     pub fn has_inherited(&self, origin: Origin) -> bool {
         origin.round + 1 < self.attempt.rounds.len() && !self.attempt.is_isolated()
+    }
+
+    /// True if Kafka has lost or repeated one of its records, and a total is in question because of that.
+    fn has_lost_record(&self) -> bool {
+        self.questions.iter().any(|question| {
+            let mut names = question.outputs.iter().map(|output| Untested::LostRecords(output));
+            names.any(|name| question.is_answered_by_waiver_of(name))
+        })
     }
 
     /// True if it counts as a round in which its faults were tried.
@@ -196,39 +204,30 @@ impl Attempt {
             return Vec::new();
         }
         let attempt = stage.map(|stage| Attempt { stage: Arc::new(stage), ..self.clone() });
-        let (trial, observations) = attempt.as_ref().map_or((trial, observations), run);
-        let attempt = attempt.as_ref().unwrap_or(self);
-        // Only the final logs show that the trial should have ended earlier. Its later rounds may have hidden the damage.
-        let is_misjudged =
-            |start| observations.misjudged.iter().any(|period| period.contains(start));
-        let starts = attempt.starts(&fired_steps(&trial));
-        match starts.iter().skip(1).position(is_misjudged) {
-            None => attempt.divide(&trial),
-            Some(last) if self.stage.deadline.has_passed() => {
-                attempt.divide(&trial).into_iter().take(last).collect()
-            }
-            Some(last) => {
-                Attempt { rounds: self.rounds[..=last].to_vec(), ..attempt.clone() }.run(is_hurried)
-            }
-        }
-    }
-
-    /// Returns the first event of each round that a trial has begun.
-    fn starts(&self, steps: &SortedMap<&str, EventId>) -> Vec<EventId> {
-        (1..=self.rounds.len()).map_while(|number| steps.get(&*round_id(number)).copied()).collect()
+        let trial = attempt.as_ref().map_or(trial, |attempt| run(attempt).0);
+        let rounds = attempt.as_ref().unwrap_or(self).divide(&trial);
+        // Only the final logs show that the trial should have ended earlier. Without its later rounds, it may have a verdict.
+        let spoiled = rounds.iter().rev().skip(1).rfind(|round| round.has_lost_record());
+        let spoiled = spoiled.filter(|_| !self.stage.deadline.has_passed());
+        let fails = |rounds: &[Tried]| rounds.iter().any(Tried::fails);
+        let shorter = spoiled.map(|round| round.attempt.run(is_hurried));
+        shorter.filter(|shorter| fails(shorter) || !fails(&rounds)).unwrap_or(rounds)
     }
 
     /// Like [`Self::run`], for a trial that has run.
     pub fn divide(&self, trial: &Trial) -> Vec<Tried> {
         let marks: Vec<_> =
             trial.history.events.iter().filter_map(|it| Some((it.id, it.kind.trial()?))).collect();
-        let steps = fired_steps(trial);
-        let fired = |id: &str| steps.get(id).copied();
+        let fired = |id: &str| {
+            let is_it = |it: &TrialEvent| matches!(it, TrialEvent::Step { step, .. } if trial.plan.steps[*step].id.as_deref() == Some(id));
+            marks.iter().find(|it| is_it(it.1)).map(|it| it.0)
+        };
         let healed = marks
             .iter()
             .find(|it| *it.1 == TrialEvent::Phase { phase: Phase::Heal })
             .map_or(EventId(u32::MAX), |it| it.0);
-        let mut starts = self.starts(&steps);
+        let mut starts: Vec<_> =
+            (1..=self.rounds.len()).map_while(|it| fired(&round_id(it))).collect();
         // The warm-up has transactions too.
         let is_from_start = self.rounds[0].fault() == Some(Fault::Transactions);
         let has_begun = !starts.is_empty() || is_from_start || !trial.plan.run.paced;
@@ -368,15 +367,6 @@ impl Attempt {
             _ => None,
         }
     }
-}
-
-/// Returns the event of each step that has fired, by its id.
-fn fired_steps(trial: &Trial) -> SortedMap<&str, EventId> {
-    let all = trial.history.events.iter().filter_map(|event| {
-        let TrialEvent::Step { step, .. } = event.kind.trial()? else { return None };
-        Some((trial.plan.steps[*step].id.as_deref()?, event.id))
-    });
-    all.collect()
 }
 
 /// Returns the index of an event's round, given the first event of each. The warm-up belongs to the first.

@@ -3,10 +3,10 @@
 //! None of this is in the history. The runner uses it to decide whether a program may still act, and whether it is
 //! misconfigured.
 
-use std::{borrow::Cow, collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc, time::Duration};
 
 use retrial_env::{Address, BoxFuture, Instant, Lock, Stream};
-use retrial_history::{EventId, NodeName};
+use retrial_history::NodeName;
 use retrial_kernel::{FileObserver, Observer, Output, StackDump, Timer, Writer};
 use retrial_machines::bootstrap;
 use retrial_plan::{Plan, ServiceKind};
@@ -103,8 +103,6 @@ pub struct Observations {
     pub longest_session: Duration,
     /// The longest rebalance timeout, or `max.poll.interval.ms`, of any real member.
     pub longest_poll_interval: Duration,
-    /// The periods in which a total was not what the trial assumed, because Kafka had lost or repeated a record.
-    pub misjudged: Vec<Range<EventId>>,
 }
 
 /// True for the ports on which brokers usually listen: 9092 to 9098, also with a leading digit as in 29092.

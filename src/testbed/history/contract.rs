@@ -195,6 +195,13 @@ impl Question {
         Question { outputs, ..Question::untested(of, Untested::UnusualShares, &why) }
     }
 
+    /// Returns the question about a total that a lost or repeated record may have balanced.
+    pub fn of_lost_record(of: &str, output: Arc<str>, what: &str) -> Question {
+        let why = format!("{what}. Only an output with the id of each record would show it");
+        let question = Question::untested(of, Untested::LostRecords(&output), &why);
+        Question { outputs: vec![output], ..question }
+    }
+
     /// Returns the line that waives a name.
     pub fn waiver(name: impl fmt::Display, reason: &str) -> String {
         format!("waive.{:?} = {reason:?}", name.to_string())

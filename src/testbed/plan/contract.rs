@@ -341,6 +341,8 @@ pub enum Untested<'n> {
     OfBadRecords(&'n str),
     /// Whether a total in this output still grows with each record after unusual ones.
     Growth(&'n str),
+    /// Whether a total in this output only looks right, because Kafka has lost or repeated a record.
+    LostRecords(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),
     /// Whether the further writes to this total for an input that has failed are retries, or a wrong compensation.
@@ -400,6 +402,9 @@ impl std::fmt::Display for Untested<'_> {
                 write!(f, "repeated writes to {output} for failed inputs")
             }
             Untested::Growth(output) => write!(f, "growth of {output} after unusual records"),
+            Untested::LostRecords(output) => {
+                write!(f, "the effect of lost or repeated records on {output}")
+            }
             Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),

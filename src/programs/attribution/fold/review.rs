@@ -13,6 +13,7 @@ use crate::{
         doubtful::{Doubt, doubtful},
         kept,
         ledger::Origin,
+        lost,
         shares::Withheld,
         spec::Destination,
         times,
@@ -53,6 +54,7 @@ impl Subject {
                 .compare()
                 .into_iter()
                 .chain(unusual::check(&totals))
+                .chain(lost::check(&totals))
                 .chain(kept::check(&totals));
             findings.map(move |finding| (destination, finding))
         });
@@ -141,6 +143,10 @@ impl Subject {
                     let answer = match excuse {
                         Excuse::UnusualShares => {
                             questions.push((None, Question::of_unusual_shares(&of, vec![output])));
+                            continue;
+                        }
+                        Excuse::LostRecord => {
+                            questions.push((write, Question::of_lost_record(&of, output, &what)));
                             continue;
                         }
                         Excuse::Mask(fields) => {

@@ -3,11 +3,10 @@
 use std::{
     cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
-    ops::Range,
     sync::Arc,
 };
 
-use retrial_history::{Change, Delivery, Deviation, EventId, RecordId, Source};
+use retrial_history::{Change, Delivery, Deviation, RecordId, Source};
 use retrial_plan::{Irregularity, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -16,12 +15,7 @@ use super::{
     subject::{Derived, Role, Subject},
 };
 use crate::{
-    judge::{
-        declared::Declared,
-        ledger::Origin,
-        spec::Spec,
-        totals::{Excuse, Totals},
-    },
+    judge::{declared::Declared, ledger::Origin, spec::Spec, totals::Excuse},
     propose::PlantedIds,
     recording::{Fact, FinalLogs, Observation},
 };
@@ -33,6 +27,10 @@ pub struct Attribution {
     topics: HashMap<RecordId, Arc<str>>,
     /// True from a fault until the end of its round.
     has_faults: bool,
+    /// True from the end of the first such round. The damage of a fault may occur in a later one.
+    has_had_faults: bool,
+    /// True from the end of that round or a later one until the next input or fault.
+    is_between_rounds: bool,
 }
 
 impl Attribution {
@@ -68,7 +66,13 @@ impl Attribution {
             let machines = plan.programs_at(&input.of).into_iter().map(Into::into).collect();
             subjects.push(Subject { machines, ..subject(name, role) });
         }
-        Attribution { subjects, topics: HashMap::default(), has_faults: false }
+        Attribution {
+            subjects,
+            topics: HashMap::default(),
+            has_faults: false,
+            has_had_faults: false,
+            is_between_rounds: false,
+        }
     }
 
     /// True if the plan has nothing to attribute.
@@ -79,6 +83,11 @@ impl Attribution {
     /// Folds the next event of the history.
     pub fn apply(&mut self, event: &Observation) -> Vec<Derived> {
         self.subjects.iter_mut().for_each(|subject| subject.ledger.beginnings.observe(event));
+        if matches!(event.fact, Fact::Input(_) | Fact::Fault)
+            && std::mem::take(&mut self.is_between_rounds)
+        {
+            self.subjects.iter_mut().for_each(|subject| subject.ledger.later_rounds.push(event.id));
+        }
         match &event.fact {
             Fact::Input(input) => {
                 let provenance = match &input.source {
@@ -135,7 +144,8 @@ impl Attribution {
                 }
             }
             Fact::RoundEnded => {
-                self.has_faults = false;
+                self.has_had_faults |= std::mem::take(&mut self.has_faults);
+                self.is_between_rounds = self.has_had_faults;
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.has_bad_record = false);
             }
             Fact::Started => {
@@ -160,18 +170,6 @@ impl Attribution {
     /// or lead from one right value to another, as when a loss looks like the missing share of a dead letter.
     pub fn inexact_total(&self, logs: &FinalLogs) -> Option<Arc<str>> {
         self.subjects.iter().find_map(|subject| subject.inexact_total(logs, &self.topics))
-    }
-
-    /// Returns the periods in which [`Self::deviations`] and [`Self::inexact_total`] may have been wrong, for lack of the final logs.
-    pub fn misjudged(&self, logs: &FinalLogs) -> Vec<Range<EventId>> {
-        let all = self.subjects.iter().flat_map(|subject| {
-            let (judge, name, sent) = (&subject.judge(), &*subject.name, &self.topics);
-            let own = subject.spec.of_work();
-            Vec::from_iter(own.flat_map(|destination| {
-                Totals { judge, name, destination, logs, sent }.misjudged()
-            }))
-        });
-        all.collect()
     }
 
     /// True if unusual records may have added to a total, so that [`Self::deviations`] may miss a shortfall.

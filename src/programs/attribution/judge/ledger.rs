@@ -213,6 +213,11 @@ impl Write {
         self.output.record.as_ref().map_or(1, |record| logs.copies(record))
     }
 
+    /// True if it is a record that Kafka has acknowledged, and then lost.
+    pub fn is_lost(&self, logs: &FinalLogs) -> bool {
+        self.output.record.as_ref().is_some_and(|record| logs.lost.contains(record))
+    }
+
     /// Returns the value to which it sets a field of its entry, unless that is null.
     pub fn value(&self, name: &str) -> Option<&str> {
         let field = self.output.content.fields.iter().find(|field| *field.name == *name)?;
@@ -333,6 +338,8 @@ pub(crate) struct Ledger {
     /// See [`Write::follows_bad_record`].
     pub has_bad_record: bool,
     pub beginnings: Beginnings,
+    /// The first input or fault of each round after the first that had a fault.
+    pub later_rounds: Vec<EventId>,
     /// The machines that have worked on an input since they started.
     pub working: BTreeSet<NodeName>,
     /// The last write of each entry.

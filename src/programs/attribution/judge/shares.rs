@@ -186,8 +186,7 @@ impl<'t> Withheld<'t> {
     }
 
     fn in_entries(&self, entries: &[Vec<Version>]) -> Option<(String, Option<EventId>)> {
-        let (mut excused, rejected) = self.totals.excused();
-        excused.extend(rejected.into_keys());
+        let excused = self.totals.optional_shares();
         self.totals.pair(entries).0.into_iter().find_map(|(entry, found)| {
             let is_withheld = |at: &usize| {
                 entry[*at].0.as_ref().is_some_and(|by| self.times(by, entry[*at].1.as_ref()) > 0)

@@ -6,7 +6,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ops::Range,
     sync::Arc,
 };
 
@@ -25,6 +24,7 @@ use crate::{
         ids::InputIndex,
         items::{Item, columns, payload, without_indices},
         ledger::{DELETED, Input, Write},
+        lost::Count,
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
         spec::{Destination, Entry, Version},
@@ -67,6 +67,8 @@ pub(crate) enum Excuse {
     Compensation,
     /// A loss may hide behind the share of unusual records.
     UnusualShares,
+    /// An error may hide behind a record that Kafka has lost or repeated.
+    LostRecord,
 }
 
 impl Finding {
@@ -78,14 +80,17 @@ impl Finding {
         Finding { deviation, what: what.into(), write, unless: None }
     }
 
+    pub fn unless(self, excuse: Excuse) -> Self {
+        Finding { unless: Some(excuse), ..self }
+    }
+
     pub fn unless_masked(self, fields: Vec<String>) -> Self {
         Finding { unless: (!fields.is_empty()).then_some(Excuse::Mask(fields)), ..self }
     }
 
     /// Nothing shows whether an excess is the work of a bad record, or that of another one again.
     fn of_bad_record(what: impl Into<String>, write: Option<EventId>) -> Self {
-        let unless = Some(Excuse::BadRecord);
-        Finding { unless, ..Finding::new(Some(Deviation::Excess), what, write) }
+        Finding::new(Some(Deviation::Excess), what, write).unless(Excuse::BadRecord)
     }
 
     /// A wrong value is a loss. Whether it also has some work twice cannot be known, so that is a question.
@@ -156,37 +161,18 @@ impl<'t> Totals<'t> {
         if !destination.has_totals() {
             return true;
         }
-        let (excused, rejected) = self.excused();
-        let has_share =
-            |class| destination.hides_shares() || destination.shares.contains_key(class);
         // Without the waiver, whatever another bad record may have added is a question.
         let may_add = Doubt::OfBadRecord.is_waived(judge, &destination.name)
             && self.extras().any(|work| judge.ledger.defect(work).is_some());
-        !may_add
-            && self.unusual().next().is_none()
-            && !excused.into_iter().chain(rejected.into_keys()).any(has_share)
+        !may_add && self.unusual().next().is_none() && self.optional_shares().is_empty()
     }
 
-    /// Returns the periods in which a total was not what the program's writes suggest, because Kafka has lost or repeated a record.
-    pub fn misjudged(&self) -> Vec<Range<EventId>> {
-        const END: EventId = EventId(u32::MAX);
-        let Totals { judge: judge @ Judge { ledger, .. }, destination, logs, .. } = *self;
-        if !destination.has_totals() {
-            return Vec::new();
-        }
-        let writes = ledger.writes_to(&destination.name).filter_map(|write| {
-            let is_counted = || write.unmatched.iter().any(|item| item.named.is_empty());
-            let end = write.next.map_or(END, |next| ledger.writes[next].event);
-            match destination.entries {
-                Some(_) => (write.copies(logs) == 0).then_some(write.event..end),
-                None => (write.copies(logs) != 1 && is_counted()).then_some(write.event..END),
-            }
-        });
-        // An input that Kafka has lost after its delivery may or may not have a share.
-        let lost = ledger.inputs.iter().enumerate().filter(|(work, input)| {
-            !input.receipts.is_empty() && !self.remains().is_owed(&judge.class(*work))
-        });
-        writes.chain(lost.map(|(_, input)| input.event..END)).collect()
+    /// Returns the inputs that have a share in a total, and may rightly lack it.
+    pub(super) fn optional_shares(&self) -> BTreeSet<&Class> {
+        let ((mut all, rejected), destination) = (self.excused(), self.destination);
+        all.extend(rejected.into_keys());
+        all.retain(|class| destination.hides_shares() || destination.shares.contains_key(*class));
+        all
     }
 
     /// Returns the unusual records, if there are totals that they may have changed.
@@ -248,7 +234,7 @@ impl<'t> Totals<'t> {
 
     /// Returns the inputs whose share of a total may be missing: they were put aside, were never owed, or this destination has
     /// rejected them. Also returns those that another has rejected, each with that.
-    pub(super) fn excused(&self) -> (BTreeSet<&Class>, BTreeMap<&Class, &Arc<str>>) {
+    fn excused(&self) -> (BTreeSet<&Class>, BTreeMap<&Class, &Arc<str>>) {
         let (effects, judge @ Judge { spec, ledger, .. }) = (self.remains().effects(), self.judge);
         let (mut excused, mut rejected) = (BTreeSet::new(), BTreeMap::new());
         let generated = spec.reached.keys().filter(|class| matches!(class, Class::Generated(..)));
@@ -385,6 +371,8 @@ impl<'t> Totals<'t> {
                 }
             };
             let (actual, expected, last) = (writes.len(), causes.len(), writes.last().copied());
+            let range = [expected.saturating_sub(optional), expected];
+            findings.extend(Count { fields, actual, expected: range }.check(self));
             let what =
                 || format!("the number of `{}` is {actual} instead of {expected}", quoted(fields));
             findings.push(match actual.checked_sub(expected) {
@@ -517,9 +505,8 @@ impl<'t> Totals<'t> {
                 let what = format!(
                     "a total is too high after an input has failed, by a retry or by a wrong compensation: {what}"
                 );
-                findings.extend([Deviation::Unexpected, Deviation::Excess].map(|how| Finding {
-                    unless: Some(Excuse::Compensation),
-                    ..Finding::new(Some(how), &*what, write)
+                findings.extend([Deviation::Unexpected, Deviation::Excess].map(|how| {
+                    Finding::new(Some(how), &*what, write).unless(Excuse::Compensation)
                 }));
                 continue;
             }

@@ -100,9 +100,7 @@ fn below_bound(totals: &Totals<'_>, pairs: &Pairs<'_, '_>) -> Option<Finding> {
     {
         return None;
     }
-    let (mut excused, rejected) = totals.excused();
-    excused.extend(rejected.into_keys());
-    let bounds = Bounds { totals, excused };
+    let bounds = Bounds { totals, excused: totals.optional_shares() };
     match &destination.entries {
         Some(entries) => {
             pairs.iter().find_map(|(entry, found)| bounds.of_entry(entries, entry, found))
@@ -112,7 +110,7 @@ fn below_bound(totals: &Totals<'_>, pairs: &Pairs<'_, '_>) -> Option<Finding> {
 }
 
 fn shortfall(what: impl Into<String>, write: Option<EventId>, unless: Excuse) -> Finding {
-    Finding { unless: Some(unless), ..Finding::new(Some(Deviation::Shortfall), what, write) }
+    Finding::new(Some(Deviation::Shortfall), what, write).unless(unless)
 }
 
 struct Bounds<'b> {

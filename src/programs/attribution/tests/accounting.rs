@@ -473,27 +473,99 @@ fn a_round_follows_only_if_a_total_would_show_its_loss_or_duplicate() {
     assert_eq!(hidden, [""; 0]);
 }
 
+/// What becomes of a record that a program sends.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Fate {
+    Stored,
+    Repeated,
+    /// The program learns that its send has failed.
+    Failed,
+    /// Kafka loses it after the acknowledgement.
+    Lost,
+}
+
+/// Returns the findings and the questions at the end of these steps, whose sends have these fates.
+fn with_fates(lines: &str, program: Program, steps: &str, fates: &[Fate]) -> String {
+    let plan = plan(&format!("[contract.billing]\n{lines}"));
+    let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+    let history = history(&plan, steps);
+    let sends = history.events.iter().filter_map(|event| match event.kind.program()? {
+        ProgramEvent::Output(output) => output.record.clone(),
+        _ => None,
+    });
+    let fates = BTreeMap::from_iter(sends.zip(fates.iter().copied()));
+    let copies = |record: &RecordId| match fates.get(record) {
+        None | Some(Fate::Stored) => 1,
+        Some(Fate::Repeated) => 2,
+        Some(Fate::Failed | Fate::Lost) => 0,
+    };
+    let has_failed = |record: &RecordId| fates.get(record) == Some(&Fate::Failed);
+    let logs = FinalLogs::new(&history, copies, has_failed, std::iter::empty());
+    let events = apply(&plan, Some(&spec), steps).0.finish(&FinalLogs { required: None, ..logs });
+    let found = events.into_iter().filter_map(|derived| match derived.event {
+        ProgramEvent::Deviated { how, .. } => Some(format!("{how:?}")),
+        ProgramEvent::Asked(question) => Some(question.answer.clone()),
+        _ => None,
+    });
+    Vec::from_iter(found).join(", ")
+}
+
+const TICK: Program = |_, _| "topic~ticks event=sale".into();
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(96))]
+
+    /// Each record has a round of its own. A program may repeat a send, and may ignore that one has failed.
+    #[test]
+    fn no_round_makes_up_for_what_kafka_has_lost_of_a_count_in_another(
+        rounds in prop::collection::vec(
+            prop::collection::vec(select(&[Fate::Stored, Fate::Repeated, Fate::Failed, Fate::Lost][..]), 1..3),
+            ALL.len(),
+        ),
+    ) {
+        let steps = rounds.iter().zip(ALL).map(|(sends, record)| {
+            format!("fault; {record}; {} calm;", format!("{};", TICK(0, 0)).repeat(sends.len()))
+        });
+        let verdict = with_fates("", TICK, &String::from_iter(steps), &rounds.concat());
+        let is_stored = |fate: &Fate| matches!(fate, Fate::Stored | Fate::Repeated);
+        let has_lost = |sends: &Vec<Fate>| !sends.iter().any(is_stored);
+        let (last, earlier) = rounds.split_last().unwrap();
+        if earlier.iter().any(has_lost) || (has_lost(last) && last.contains(&Fate::Lost)) {
+            prop_assert!(!passes(&verdict), "{}", verdict);
+        } else if rounds.concat().iter().all(is_stored) {
+            prop_assert!(passes(&verdict), "{}", verdict);
+        }
+    }
+}
+
 #[test]
-fn a_total_is_misjudged_while_it_rests_on_a_record_that_kafka_has_lost_or_repeated() {
-    let count: Program = |_, _| "topic~ticks event=sale".into();
+fn a_record_that_kafka_has_lost_or_repeated_is_a_question_only_if_a_total_may_hide_that() {
+    use Fate::*;
     let value: Program = |_, now| format!("topic~sums/0 key=all value.sum={}", now % 100 + 1);
-    let named: Program = |record, _| write("topic~bills", RIGHT, record);
-    // With the number of writes in that period.
-    for (program, copies, expected) in
-        [(count, 0, 4), (count, 2, 4), (count, 1, 0), (named, 0, 0), (value, 2, 0), (value, 0, 1)]
-    {
-        let (plan, steps) = (plan(""), steps(program, ALL, 400));
-        let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
-        let history = history(&plan, &steps);
-        let writes = Vec::from_iter(history.events.iter().filter_map(|event| {
-            let ProgramEvent::Output(output) = event.kind.program()? else { return None };
-            Some((event.id, output.record.clone()?))
-        }));
-        let logs = FinalLogs { copies: [(writes[0].1.clone(), copies)].into(), required: None };
-        let periods = apply(&plan, Some(&spec), &steps).0.misjudged(&logs);
-        let within =
-            writes.iter().filter(|(event, _)| periods.iter().any(|own| own.contains(event)));
-        assert_eq!(within.count(), expected, "{steps} with {copies}");
+    let [ticks, sums] = [TICK, value].map(|program| steps(program, ALL, 400));
+    let again = format!("fault; {ticks} 3; {}", TICK(0, 0));
+    let short = format!("fault; {} 3", steps(TICK, &ALL[..3], 400));
+    let later = |steps: &str| steps.replacen(";1;", "; calm; 1;", 1);
+    for (program, steps, fates, is_asked) in [
+        (TICK, again.clone(), &[Lost][..], true),
+        (TICK, again.clone(), &[Failed], false),
+        (TICK, later(&again), &[Failed], true),
+        (TICK, later(&again), &[Repeated], false),
+        (TICK, format!("fault; {ticks} calm; fault; {}", TICK(0, 0)), &[Failed], true),
+        (TICK, format!("fault; {ticks} calm; {}", TICK(0, 0)), &[Failed], false),
+        (TICK, short, &[Repeated], true),
+        // These two are findings.
+        (TICK, format!("fault; {ticks}"), &[Lost], false),
+        (value, format!("fault; {sums}"), &[Stored, Stored, Lost, Lost], false),
+        (value, format!("fault; {sums}"), &[Lost], true),
+        (value, format!("fault; {sums}"), &[Failed], false),
+        (value, later(&format!("fault; 0; {}; {sums}", value(0, 0))), &[Stored, Failed], false),
+        (value, later(&format!("fault; {sums}")), &[Failed], true),
+        (value, later(&format!("fault; calm; {sums}")), &[Failed], true),
+    ] {
+        let verdict = with_fates("", program, &steps, fates);
+        assert_eq!(verdict.contains("lost or repeated"), is_asked, "{steps} {fates:?}: {verdict}");
+        assert!(!is_asked || passes(&with_fates(&verdict, program, &steps, fates)), "{verdict}");
     }
 }
 

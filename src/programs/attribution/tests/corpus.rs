@@ -147,7 +147,7 @@ impl Recorded {
                 variant: variant.into(),
                 plan: Arc::clone(&self.plan),
                 recording: run,
-                logs: FinalLogs { copies, required: None },
+                logs: FinalLogs { copies, ..FinalLogs::default() },
                 ledger: Vec::new(),
             });
         }

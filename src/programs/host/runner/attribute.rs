@@ -1,10 +1,10 @@
 //! Feeds the events of a trial to `retrial_attribution`, and records what follows from them.
 
-use std::{ops::Range, sync::Arc};
+use std::sync::Arc;
 
 use retrial_attribution::{Attribution, Awaited, Derived, FinalLogs, Observation};
 use retrial_env::{Instant, Lock};
-use retrial_history::{Deviation, Event, EventId, History, Recorder, Watcher};
+use retrial_history::{Deviation, Event, History, Recorder, Watcher};
 use retrial_plan::Plan;
 
 use super::{corpus::final_logs, planted::planted_ids, serial::Specs};
@@ -59,13 +59,11 @@ impl Attributor {
         cached(&self.awaited, changed, || self.attribution.lock().awaited(&FinalLogs::default()))
     }
 
-    /// Adds what can be derived only from the finished history. Returns [`Attribution::misjudged`].
-    pub fn finish(&self, history: &mut History) -> Vec<Range<EventId>> {
+    /// Adds what can be derived only from the finished history.
+    pub fn finish(&self, history: &mut History) {
         let logs = (!history.setup.contracts.is_empty()).then(|| final_logs(history));
-        let (logs, mut attribution) = (logs.unwrap_or_default(), self.attribution.lock());
-        let derived = attribution.finish(&logs);
+        let derived = self.attribution.lock().finish(&logs.unwrap_or_default());
         derived.into_iter().for_each(|it| history.append(it.node, it.cause, it.event.into()));
-        attribution.misjudged(&logs)
     }
 }
 

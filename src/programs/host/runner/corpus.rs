@@ -21,7 +21,8 @@ pub(super) fn final_logs(history: &History) -> FinalLogs {
         let main = setup.main_group(name);
         retrial_guarantees::required_records(model, name).map(move |record| (main, record))
     });
-    FinalLogs::new(history, |record| model.stored.surviving_copies(record), required)
+    let copies = |record: &_| model.stored.surviving_copies(record);
+    FinalLogs::new(history, copies, |record| model.transactions.may_be_aborted(record), required)
 }
 
 pub(super) fn recording(history: &History, plan: &Plan) -> Recording {

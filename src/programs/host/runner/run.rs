@@ -191,9 +191,7 @@ fn spawn(
             |machines| Box::pin(drive(machines, plan, seed, surroundings, schedule, &seen)) as _;
         let amend = |history: &mut History| {
             seen.borrow().written.describe(&mut history.setup);
-            if let Some(attributor) = &attributor {
-                seen.borrow_mut().observations.misjudged = attributor.finish(history);
-            }
+            attributor.as_ref().inspect(|attributor| attributor.finish(history));
         };
         let (mut trial, messages) =
             simulate(plan, (variant, seed), options, recorder, Box::new(drive), &amend);
