@@ -100,7 +100,7 @@ impl Tried {
         origin.round + 1 < self.attempt.rounds.len() && !self.attempt.is_isolated()
     }
 
-    /// True if Kafka has lost or repeated one of its records, and a total is in question because of that.
+    /// True if Kafka has lost, repeated or reordered one of its records, and a total is in question because of that.
     fn has_lost_record(&self) -> bool {
         self.questions.iter().any(|question| {
             let mut names = question.outputs.iter().map(|output| Untested::LostRecords(output));
@@ -211,7 +211,10 @@ impl Attempt {
         let spoiled = spoiled.filter(|_| !self.stage.deadline.has_passed());
         let fails = |rounds: &[Tried]| rounds.iter().any(Tried::fails);
         let shorter = spoiled.map(|round| round.attempt.run(is_hurried));
-        shorter.filter(|shorter| fails(shorter) || !fails(&rounds)).unwrap_or(rounds)
+        let replaces = |shorter: &Vec<_>| {
+            fails(shorter) || !(fails(&rounds) || self.stage.deadline.has_passed())
+        };
+        shorter.filter(replaces).unwrap_or(rounds)
     }
 
     /// Like [`Self::run`], for a trial that has run.

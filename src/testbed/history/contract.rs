@@ -195,9 +195,11 @@ impl Question {
         Question { outputs, ..Question::untested(of, Untested::UnusualShares, &why) }
     }
 
-    /// Returns the question about a total that a lost or repeated record may have balanced.
+    /// Returns the question about a total that a lost, repeated or reordered record may have balanced.
     pub fn of_lost_record(of: &str, output: Arc<str>, what: &str) -> Question {
-        let why = format!("{what}. Only an output with the id of each record would show it");
+        let why = format!(
+            "{what}. A producer avoids this with acks=all and idempotence, if it repeats each send that fails"
+        );
         let question = Question::untested(of, Untested::LostRecords(&output), &why);
         Question { outputs: vec![output], ..question }
     }

@@ -204,7 +204,15 @@ impl<'a> StoredRecords<'a> {
 
     /// Returns the number of committed copies of one attempt at a record that Kafka has not lost.
     pub fn surviving_copies(&self, id: &RecordId) -> usize {
-        self.copies(id).filter(|copy| copy.is_visible() && !copy.is_lost()).count()
+        self.surviving(id).count()
+    }
+
+    /// Returns those copies.
+    pub fn surviving<'s>(
+        &'s self,
+        id: &RecordId,
+    ) -> impl Iterator<Item = &'s StoredRecord<'a>> + use<'s, 'a> {
+        self.copies(id).filter(|copy| copy.is_visible() && !copy.is_lost())
     }
 
     /// Returns all copies of one attempt at a record, including lost ones.

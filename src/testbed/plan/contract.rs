@@ -341,7 +341,7 @@ pub enum Untested<'n> {
     OfBadRecords(&'n str),
     /// Whether a total in this output still grows with each record after unusual ones.
     Growth(&'n str),
-    /// Whether a total in this output only looks right, because Kafka has lost or repeated a record.
+    /// Whether a total in this output only looks right, because Kafka has lost, repeated or reordered a record.
     LostRecords(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),
@@ -403,7 +403,7 @@ impl std::fmt::Display for Untested<'_> {
             }
             Untested::Growth(output) => write!(f, "growth of {output} after unusual records"),
             Untested::LostRecords(output) => {
-                write!(f, "the effect of lost or repeated records on {output}")
+                write!(f, "the effect of lost, repeated or reordered records on {output}")
             }
             Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),

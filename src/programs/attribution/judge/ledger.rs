@@ -213,6 +213,12 @@ impl Write {
         self.output.record.as_ref().map_or(1, |record| logs.copies(record))
     }
 
+    /// Returns a key that sorts writes in the order in which they took effect. For a record, its last copy in the log decides.
+    pub fn position(&self, logs: &FinalLogs) -> (EventId, usize) {
+        let late = self.output.record.as_ref().and_then(|record| logs.late.get(record));
+        late.copied().unwrap_or((self.event, 0))
+    }
+
     /// True if it is a record that Kafka has acknowledged, and then lost.
     pub fn is_lost(&self, logs: &FinalLogs) -> bool {
         self.output.record.as_ref().is_some_and(|record| logs.lost.contains(record))

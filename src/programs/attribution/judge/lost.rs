@@ -1,8 +1,8 @@
-//! Asks about a total that may only look right, because Kafka has lost or repeated a record.
+//! Asks about a total or a final value that may only look right, because Kafka has lost, repeated or reordered a record.
 //!
-//! Until the final logs are read, each record counts once. So a trial may go on after a round that has left a total wrong, and a later
-//! round may make up for that. A program does not send an acknowledged record again, so the loss of one is made up for only by chance,
-//! in whatever round: by a duplicate in a count, or by the next value of an entry.
+//! Until the final logs are read, each record counts once, in the order of its send. So a trial may go on after a round that has left a
+//! value wrong, and a later round may make up for that. A program does not send an acknowledged record again, so the loss or the late
+//! copy of one is made up for only by chance, in whatever round: by a duplicate in a count, or by the next value of an entry.
 
 use std::{iter::successors, time::Duration};
 
@@ -10,53 +10,99 @@ use retrial_history::{Deviation, EventId};
 use retrial_plan::Untested;
 
 use crate::judge::{
-    ledger::Write,
+    ledger::{Input, Ledger, Write},
     template::Fields,
     totals::{Excuse, Finding, Totals},
 };
 
-/// Returns the question about a total that was wrong, or had several right values, before later work was added to it.
+/// Returns the question about the first record whose fate the comparison of a destination may not show.
 pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
+    let all = [
+        lost_write(totals).map(|own| (own.event, format!("{} is not in the log", sent(own)))),
+        late_write(totals)
+            .map(|own| (own.event, format!("{} is in the log after a newer value", sent(own)))),
+        lost_input(totals).map(|own| (own.event, format!("Kafka has lost the input {own}"))),
+    ];
+    let (event, what) = all.into_iter().flatten().min()?;
+    question(totals, format!("{what}, and the end of the trial may not show that"), event)
+}
+
+/// True if a further round began in this period, after a fault.
+fn spans_rounds(ledger: &Ledger, from: EventId, to: Option<&Write>) -> bool {
+    ledger.later_rounds.iter().any(|start| from < *start && to.is_none_or(|to| *start < to.event))
+}
+
+/// True if two writes differ only in what the contract masks.
+fn have_same_value(totals: &Totals<'_>, one: &Write, other: &Write) -> bool {
+    let values = |write| {
+        let items = totals.judge.items(write).into_iter();
+        items.map(|item| totals.destination.compared(&item.fields).unwrap_or(item.fields))
+    };
+    values(one).eq(values(other))
+}
+
+/// Returns a write that a total lacked when later work was added to it.
+fn lost_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
     let Totals { judge, destination, logs, .. } = *totals;
     let ledger = judge.ledger;
-    if !destination.has_totals() {
-        return None;
-    }
-    let outlasts_round = |from: EventId, to: Option<EventId>| {
-        ledger.later_rounds.iter().any(|start| from < *start && to.is_none_or(|to| *start < to))
-    };
-    let is_hidden = |write: &&Write| {
+    let mut missing = ledger.writes_to(&destination.name).filter(|write| write.copies(logs) == 0);
+    missing.find(|write| {
         if destination.entries.is_none() {
-            return counted(write).next().is_some() && outlasts_round(write.event, None);
+            let is_counted = destination.has_totals() && counted(write).next().is_some();
+            return is_counted && spans_rounds(ledger, write.event, None);
         }
         let stored = |step: fn(&Write) -> Option<usize>| {
-            let others = successors(step(write), |other| step(&ledger.writes[*other]));
-            others.map(|other| &ledger.writes[other]).find(|other| other.copies(logs) > 0)
+            let others = successors(step(write), move |other| step(&ledger.writes[*other]));
+            others.map(|other| &ledger.writes[other]).filter(|other| other.copies(logs) > 0)
         };
-        let is_repetition = stored(|own| own.previous)
-            .is_some_and(|previous| previous.output.content == write.output.content);
+        // It repeats the last value, or one of a member that has taken over, as the aborted write of a zombie does.
+        let since = stored(|own| own.previous)
+            .take_while(|other| !write.is_lost(logs) && other.output.by != write.output.by);
+        let mut known = stored(|own| own.previous).take(1).chain(since);
         // Without a later value, the comparison shows the loss.
-        let is_overwritten = write.is_lost(logs) && stored(|own| own.next).is_some();
-        let next = write.next.map(|next| ledger.writes[next].event);
-        !is_repetition && (is_overwritten || outlasts_round(write.event, next))
-    };
-    let write =
-        ledger.writes_to(&destination.name).filter(|write| write.copies(logs) == 0).find(is_hidden);
-    // An input that Kafka has lost after its delivery may or may not have a share.
-    let optional = totals.optional_shares();
-    let input = ledger.inputs.iter().enumerate().find(|(work, input)| {
-        let class = judge.class(*work);
-        !input.receipts.is_empty()
-            && !ledger.is_waived(*work)
-            && !totals.remains().is_owed(&class)
-            && optional.contains(&class)
-            && outlasts_round(input.event, None)
-    });
-    let of_write = write.map(|write| (write.event, format!("{} is not in the log", sent(write))));
-    let of_input =
-        input.map(|(_, input)| (input.event, format!("Kafka has lost the input {input}")));
-    let (event, what) = of_write.into_iter().chain(of_input).min()?;
-    question(totals, format!("{what}, and later work may hide that"), event)
+        let is_overwritten = write.is_lost(logs) && stored(|own| own.next).next().is_some();
+        let next = write.next.map(|next| &ledger.writes[next]);
+        (is_overwritten || spans_rounds(ledger, write.event, next))
+            && !known.any(|other| have_same_value(totals, other, write))
+    })
+}
+
+/// Returns a write that has replaced a newer value in the log, unless it is a final value that is compared.
+fn late_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
+    let Totals { judge, destination, logs, .. } = *totals;
+    if logs.late.is_empty() {
+        return None;
+    }
+    judge.ledger.entries(&destination.name).into_iter().find_map(|writes| {
+        let stored = totals.as_stored(writes);
+        stored.iter().enumerate().find_map(|(at, write)| {
+            let newest = stored[..at].iter().max_by_key(|other| other.event)?;
+            let is_stale = newest.event > write.event && !have_same_value(totals, newest, write);
+            // The late write of a member that has lost its partition is part of at-least-once delivery, as long as work goes on.
+            let is_hidden = match stored[at..].iter().find(|other| other.event > newest.event) {
+                Some(next) => {
+                    newest.output.by == write.output.by
+                        || spans_rounds(judge.ledger, write.event, Some(next))
+                }
+                None => destination.entries.is_none(),
+            };
+            (is_stale && is_hidden).then_some(*write)
+        })
+    })
+}
+
+/// Returns an input that Kafka has lost after its delivery, so that it may or may not have a share in the total of a later round.
+fn lost_input<'t>(totals: &Totals<'t>) -> Option<&'t Input> {
+    let (judge, ledger) = (totals.judge, totals.judge.ledger);
+    let optional = totals.destination.has_totals().then(|| totals.optional_shares())?;
+    ledger.inputs.iter().enumerate().find_map(|(work, input)| {
+        let class = judge.class(work);
+        let is_lost = !input.receipts.is_empty()
+            && !ledger.is_waived(work)
+            && !totals.remains().is_owed(&class);
+        (is_lost && optional.contains(&class) && spans_rounds(ledger, input.event, None))
+            .then_some(input)
+    })
 }
 
 /// The number of equal outputs without an id.

@@ -45,14 +45,18 @@ pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
     later
 }
 
-/// Returns the records of a topic that were sent only after another output of their input with the same key, although the serial
-/// run sends them first. Kafka keeps that order, so its readers may rely on it. A repetition of both restores it.
+/// Returns the records of a topic that were stored only after another output of their input with the same key, although the serial
+/// run sends them first. Its readers may rely on that order. A repetition of both restores it.
 pub(crate) fn reversed<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
     let (judge, mut all) = (remains.judge, Vec::new());
     for destination in judge.spec.required().filter(|destination| destination.is_topic) {
         // By input and key, and then by their position in the serial run, the first and the last write of each output.
         let mut sent = BTreeMap::<_, BTreeMap<_, [&Write; 2]>>::new();
-        for write in remains.writes().filter(|write| write.output.destination == destination.name) {
+        let mut writes = Vec::from_iter(
+            remains.writes().filter(|write| write.output.destination == destination.name),
+        );
+        writes.sort_by_key(|write| write.position(remains.logs));
+        for write in writes {
             let fields = write.output.content.fields.iter();
             let key = fields.filter(|field| field.name.starts_with(Field::KEY));
             let key = Vec::from_iter(key.map(|field| &field.value));
@@ -69,7 +73,9 @@ pub(crate) fn reversed<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
         }
         for outputs in sent.into_values() {
             let pairs = outputs.values().zip(outputs.values().skip(1));
-            let reversed = pairs.filter(|([first, _], [_, next])| first.event > next.event);
+            let reversed = pairs.filter(|([first, _], [_, next])| {
+                first.position(remains.logs) > next.position(remains.logs)
+            });
             all.extend(reversed.map(|([first, _], _)| *first));
         }
     }

@@ -67,7 +67,7 @@ pub(crate) enum Excuse {
     Compensation,
     /// A loss may hide behind the share of unusual records.
     UnusualShares,
-    /// An error may hide behind a record that Kafka has lost or repeated.
+    /// An error may hide behind a record that Kafka has lost, repeated or reordered.
     LostRecord,
 }
 
@@ -392,11 +392,18 @@ impl<'t> Totals<'t> {
         findings
     }
 
+    /// Returns those writes of an entry that exist, in the order in which they took effect.
+    pub(super) fn as_stored<'w>(&self, mut writes: Vec<&'w Write>) -> Vec<&'w Write> {
+        writes.retain(|write| write.copies(self.logs) > 0);
+        writes.sort_by_key(|write| write.position(self.logs));
+        writes
+    }
+
     /// Also returns the entries of the trial that stand for none of the serial run.
     pub(super) fn pair<'e>(&self, entries: &'e [Entry]) -> (Pairs<'e, 't>, Vec<Versions<'t>>) {
         let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
         let actual = ledger.entries(&destination.name).into_iter().map(|writes| -> Versions<'_> {
-            let counted = writes.into_iter().filter(|write| write.copies(self.logs) > 0);
+            let counted = self.as_stored(writes).into_iter();
             counted.map(|write| (write, write.unmatched.first().map(|item| &item.fields))).collect()
         });
         let mut actual: Vec<_> = actual.filter(|versions| !versions.is_empty()).collect();

@@ -482,6 +482,8 @@ enum Fate {
     Failed,
     /// Kafka loses it after the acknowledgement.
     Lost,
+    /// A further copy follows the next record.
+    Overtaken,
 }
 
 /// Returns the findings and the questions at the end of these steps, whose sends have these fates.
@@ -493,11 +495,22 @@ fn with_fates(lines: &str, program: Program, steps: &str, fates: &[Fate]) -> Str
         ProgramEvent::Output(output) => output.record.clone(),
         _ => None,
     });
-    let fates = BTreeMap::from_iter(sends.zip(fates.iter().copied()));
-    let copies = |record: &RecordId| match fates.get(record) {
-        None | Some(Fate::Stored) => 1,
-        Some(Fate::Repeated) => 2,
-        Some(Fate::Failed | Fate::Lost) => 0,
+    let sends = Vec::from_iter(sends);
+    let fates = BTreeMap::from_iter(sends.iter().zip(fates.iter().copied()));
+    let (partition, mut log, mut overtaken) = (&TopicPartition::new("bills", 0), Vec::new(), None);
+    for record in &sends {
+        let fate = fates.get(record).copied().unwrap_or(Fate::Stored);
+        let copies = match fate {
+            Fate::Stored | Fate::Overtaken => 1,
+            Fate::Repeated => 2,
+            Fate::Failed | Fate::Lost => 0,
+        };
+        log.extend(vec![record; copies].into_iter().chain(overtaken));
+        overtaken = (fate == Fate::Overtaken).then_some(record);
+    }
+    let copies = |record: &RecordId| {
+        let own = (0..).zip(&log).filter(|(_, stored)| **stored == record);
+        own.map(|(offset, _)| (partition, Offset(offset))).collect()
     };
     let has_failed = |record: &RecordId| fates.get(record) == Some(&Fate::Failed);
     let logs = FinalLogs::new(&history, copies, has_failed, std::iter::empty());
@@ -559,14 +572,50 @@ fn a_record_that_kafka_has_lost_or_repeated_is_a_question_only_if_a_total_may_hi
         (value, format!("fault; {sums}"), &[Stored, Stored, Lost, Lost], false),
         (value, format!("fault; {sums}"), &[Lost], true),
         (value, format!("fault; {sums}"), &[Failed], false),
+        (value, format!("fault; {sums}"), &[Overtaken], true),
+        (
+            value,
+            format!("fault; @2; {sums} @1; 1; {}; calm; 3", value(1, 1)),
+            &[Stored, Stored, Stored, Stored, Failed],
+            false,
+        ),
         (value, later(&format!("fault; 0; {}; {sums}", value(0, 0))), &[Stored, Failed], false),
         (value, later(&format!("fault; {sums}")), &[Failed], true),
         (value, later(&format!("fault; calm; {sums}")), &[Failed], true),
     ] {
         let verdict = with_fates("", program, &steps, fates);
-        assert_eq!(verdict.contains("lost or repeated"), is_asked, "{steps} {fates:?}: {verdict}");
+        assert_eq!(verdict.contains("lost, repeated"), is_asked, "{steps} {fates:?}: {verdict}");
         assert!(!is_asked || passes(&with_fates(&verdict, program, &steps, fates)), "{verdict}");
     }
+}
+
+#[test]
+fn the_records_of_a_key_have_the_order_of_the_log() {
+    use Fate::*;
+    let value: Program = |_, now| format!("topic~sums/0 key=all value.sum={}", now % 100 + 1);
+    let verdict =
+        |fates| with_fates("", value, &format!("fault; {}", steps(value, ALL, 400)), fates);
+    assert_eq!(verdict(&[Stored, Stored, Repeated]), "");
+    assert_eq!(verdict(&[Stored, Stored, Overtaken]), "Stale, Shortfall");
+    // Each record has a key of its own, which gets two values.
+    let states: Program = |record, _| {
+        ["new", "paid"]
+            .map(|state| write("topic~bills/#", &format!("{RIGHT} state={state}"), record))
+            .concat()
+    };
+    let verdict =
+        |fates| with_fates("", states, &format!("fault; {}", steps(states, ALL, 400)), fates);
+    assert_eq!(verdict(&[Stored, Overtaken]), "");
+    assert!(!passes(&verdict(&[Overtaken])));
+    let events: Program = |record, _| {
+        ["new", "paid"]
+            .map(|state| write("topic~bills", &format!("key=order-# state={state}"), record))
+            .concat()
+    };
+    let verdict =
+        |fates| with_fates("", events, &format!("fault; {}", steps(events, ALL, 400)), fates);
+    assert_eq!(verdict(&[Stored, Overtaken]), "");
+    assert!(verdict(&[Overtaken]).contains("order of writes"));
 }
 
 #[test]

@@ -21,7 +21,7 @@ pub(super) fn final_logs(history: &History) -> FinalLogs {
         let main = setup.main_group(name);
         retrial_guarantees::required_records(model, name).map(move |record| (main, record))
     });
-    let copies = |record: &_| model.stored.surviving_copies(record);
+    let copies = |record: &_| model.stored.surviving(record).map(|copy| copy.place()).collect();
     FinalLogs::new(history, copies, |record| model.transactions.may_be_aborted(record), required)
 }
 
