@@ -12,19 +12,28 @@ use retrial_plan::Untested;
 use crate::judge::{
     ledger::{Input, Ledger, Write},
     template::Fields,
-    totals::{Excuse, Finding, Totals},
+    totals::{Count, Excuse, Finding, Totals},
 };
 
 /// Returns the question about the first record whose fate the comparison of a destination may not show.
 pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
+    let Totals { judge, destination, .. } = *totals;
+    if destination.asked.is_some()
+        || judge.spec.setup.contract.waives(Untested::LostRecords(&destination.name))
+    {
+        return None;
+    }
     let all = [
         lost_write(totals).map(|own| (own.event, format!("{} is not in the log", sent(own)))),
         late_write(totals)
             .map(|own| (own.event, format!("{} is in the log after a newer value", sent(own)))),
         lost_input(totals).map(|own| (own.event, format!("Kafka has lost the input {own}"))),
     ];
-    let (event, what) = all.into_iter().flatten().min()?;
-    question(totals, format!("{what}, and the end of the trial may not show that"), event)
+    let all = all.into_iter().flatten().map(|(event, what)| {
+        (event, format!("{what}, and the end of the trial may not show that"))
+    });
+    let (event, what) = all.chain(balanced_count(totals)).min()?;
+    Some(Finding::new(Some(Deviation::Shortfall), what, Some(event)).unless(Excuse::LostRecord))
 }
 
 /// True if a further round began in this period, after a fault.
@@ -105,41 +114,36 @@ fn lost_input<'t>(totals: &Totals<'t>) -> Option<&'t Input> {
     })
 }
 
-/// The number of equal outputs without an id.
-pub(super) struct Count<'c> {
-    pub fields: &'c Fields,
-    /// Their number in the final logs.
-    pub actual: usize,
-    /// The least and the greatest number that is right.
-    pub expected: [usize; 2],
-}
-
-impl Count<'_> {
-    /// Returns the question about a loss or a duplicate that this number does not show, although the logs do.
-    pub fn check(&self, totals: &Totals<'_>) -> Option<Finding> {
-        let Count { fields, actual, expected: [least, most] } = *self;
-        let writes = totals.judge.ledger.writes_to(&totals.destination.name);
-        // A batch is listed once for each of them.
+/// Describes a loss or a duplicate that the number of some equal outputs does not show, although the logs do.
+fn balanced_count(totals: &Totals<'_>) -> Option<(EventId, String)> {
+    let Totals { judge, destination, logs, .. } = *totals;
+    if destination.entries.is_some() || !destination.has_totals() || logs.copies.is_empty() {
+        return None;
+    }
+    let (counts, _) = totals.tally(&totals.optional_shares());
+    counts.into_iter().find_map(|Count { fields, actual, expected: [least, most], .. }| {
+        // A batch is listed once for each of its items.
         let writes = Vec::from_iter(
-            writes
+            judge
+                .ledger
+                .writes_to(&destination.name)
                 .flat_map(|write| counted(write).filter(|own| *own == fields).map(move |_| write)),
         );
-        // A program sends a record again if its send has failed, but not if that was acknowledged.
-        let lost = Vec::from_iter(writes.iter().filter(|write| write.is_lost(totals.logs)));
-        let copies = writes.iter().map(|write| write.copies(totals.logs));
-        let repetitions: usize = copies.map(|copies| copies.saturating_sub(1)).sum();
+        let lost = Vec::from_iter(writes.iter().filter(|write| write.is_lost(logs)));
+        let repetitions: usize =
+            writes.iter().map(|write| write.copies(logs).saturating_sub(1)).sum();
         let (write, what) = match lost.first() {
             Some(write) if actual >= least || actual + lost.len() > most => {
                 (*write, "lost after its acknowledgement, and a duplicate may have replaced it")
             }
             _ if (least..least + repetitions).contains(&actual) => (
-                writes.iter().find(|write| write.copies(totals.logs) > 1)?,
+                writes.iter().find(|write| write.copies(logs) > 1)?,
                 "stored twice, and may have replaced a missing record",
             ),
             _ => return None,
         };
-        question(totals, format!("{} was {what}", sent(write)), write.event)
-    }
+        Some((write.event, format!("{} was {what}", sent(write))))
+    })
 }
 
 /// Returns the items of a write that belong to no single record.
@@ -153,12 +157,4 @@ fn sent(write: &Write) -> String {
         write.output.content,
         Duration::from_nanos(write.at).as_secs_f64()
     )
-}
-
-fn question(totals: &Totals<'_>, what: String, cause: EventId) -> Option<Finding> {
-    let Totals { judge, destination, .. } = *totals;
-    let is_waived = judge.spec.setup.contract.waives(Untested::LostRecords(&destination.name));
-    (destination.asked.is_none() && !is_waived).then(|| {
-        Finding::new(Some(Deviation::Shortfall), what, Some(cause)).unless(Excuse::LostRecord)
-    })
 }

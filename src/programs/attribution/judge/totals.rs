@@ -24,7 +24,6 @@ use crate::{
         ids::InputIndex,
         items::{Item, columns, payload, without_indices},
         ledger::{DELETED, Input, Write},
-        lost::Count,
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
         spec::{Destination, Entry, Version},
@@ -105,6 +104,16 @@ pub(super) type Versions<'w> = Vec<(&'w Write, Option<&'w Fields>)>;
 
 /// The entries of the serial run, as far as their records were sent, each with that of a trial.
 pub(super) type Pairs<'e, 'w> = Vec<(&'e [Version], Versions<'w>)>;
+
+/// The equal outputs without an id at a destination.
+pub(super) struct Count<'c> {
+    pub fields: &'c Fields,
+    /// Their number in the final logs.
+    pub actual: usize,
+    /// The least and the greatest number that is right.
+    pub expected: [usize; 2],
+    last: Option<EventId>,
+}
 
 /// The comparison of one destination.
 pub(crate) struct Totals<'t> {
@@ -329,7 +338,8 @@ impl<'t> Totals<'t> {
                 && item.fields.iter().all(is_usual))
     }
 
-    fn count(&self, excused: &BTreeSet<&Class>) -> Vec<Finding> {
+    /// Counts the outputs without an id, and reports those with unexpected content.
+    pub(super) fn tally(&self, excused: &BTreeSet<&Class>) -> (Vec<Count<'t>>, Vec<Finding>) {
         let Totals { judge, destination, .. } = *self;
         let remains = self.remains();
         let (mut findings, mut found) = (Vec::new(), BTreeMap::<_, Vec<EventId>>::new());
@@ -355,8 +365,7 @@ impl<'t> Totals<'t> {
             }
         }
         let records = judge.spec.setup.owed.len().max(1);
-        let all: usize = destination.unnamed.values().map(Vec::len).sum();
-        let mut unspecified = self.unspecified() * all.div_ceil(records).max(1);
+        let mut counts = Vec::new();
         let expected =
             destination.unnamed.keys().filter(|fields| destination.owner(fields).is_none());
         for fields in expected.chain(found.keys().copied()).collect::<BTreeSet<_>>() {
@@ -370,15 +379,27 @@ impl<'t> Totals<'t> {
                     causes.iter().copied().flatten().filter(|class| excused.contains(class)).count()
                 }
             };
-            let (actual, expected, last) = (writes.len(), causes.len(), writes.last().copied());
-            let range = [expected.saturating_sub(optional), expected];
-            findings.extend(Count { fields, actual, expected: range }.check(self));
+            let expected = [causes.len().saturating_sub(optional), causes.len()];
+            counts.push(Count {
+                fields,
+                actual: writes.len(),
+                expected,
+                last: writes.last().copied(),
+            });
+        }
+        (counts, findings)
+    }
+
+    fn count(&self, excused: &BTreeSet<&Class>) -> Vec<Finding> {
+        let (counts, mut findings) = self.tally(excused);
+        let all: usize = self.destination.unnamed.values().map(Vec::len).sum();
+        let records = self.judge.spec.setup.owed.len().max(1);
+        let mut unspecified = self.unspecified() * all.div_ceil(records).max(1);
+        for Count { fields, actual, expected: [least, expected], last } in counts {
             let what =
                 || format!("the number of `{}` is {actual} instead of {expected}", quoted(fields));
             findings.push(match actual.checked_sub(expected) {
-                None if actual + optional < expected => {
-                    Finding::new(Some(Deviation::Shortfall), what(), last)
-                }
+                None if actual < least => Finding::new(Some(Deviation::Shortfall), what(), last),
                 None | Some(0) => continue,
                 Some(excess) if excess > unspecified => {
                     Finding::new(Some(Deviation::Excess), what(), last)
