@@ -287,6 +287,15 @@ fn a_later_duplicate_does_not_make_up_for_a_record_that_kafka_has_lost() {
     assert_has(&report, &["the effect of lost, repeated or reordered records on topic ticks"]);
 }
 
+#[test]
+#[ignore = "needs Python"]
+fn a_later_total_does_not_make_up_for_a_failed_send() {
+    let flags = r#"--only=reset --set=groups.billing.members=1 --set=topics.totals.config."cleanup.policy"=compact"#;
+    check("publishes_total", 0, flags);
+    let report = check("publishes_total", 1, &format!("{flags} --env=BUG=yes"));
+    assert_has(&report, &["✗ billing loses work", "topic totals: lost"]);
+}
+
 const WAIVES_SHARES: &str = "--expect=the effect of unusual records on totals=best-effort";
 
 /// Sends only unusual records, whose share of the totals is waived.

@@ -12,12 +12,14 @@
 //! | module | contents |
 //! |---|---|
 //! | `recording` | what is read of a history. It can be saved, and `tests/corpus` has that of real programs |
+//! | `logs` | which of the records that programs have sent are in Kafka's logs |
 //! | `propose` | the proposed contract, with its masks and waivers |
 //! | `judge` | which expected output a write is, and what is left |
 //! | `fold` | passes each event to the judge, offers patches for what is left, and returns the events that follow |
 
 mod fold;
 mod judge;
+mod logs;
 mod propose;
 mod recording;
 #[cfg(test)]
@@ -25,8 +27,9 @@ mod tests;
 
 pub use fold::{Attribution, Awaited, Derived};
 pub use judge::{serial::SerialRun, spec::Spec};
+pub use logs::{Logs, Sends};
 pub use propose::{
     EqualOutputs, FurtherRuns, Inconclusive, PlantedIds, Proposal, Rerun, hint, looks_like_work,
     propose,
 };
-pub use recording::{FinalLogs, Observation, Recording};
+pub use recording::{Observation, Recording};

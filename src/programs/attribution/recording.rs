@@ -7,11 +7,10 @@ use std::{
 };
 
 use retrial_history::{
-    Event, EventId, EventKind, History, Input, MachineEvent, NO_RESPONSE, NodeName, Outcome,
-    Output, ProgramEvent, RecordId, TrialEvent,
+    Event, EventId, EventKind, History, Input, MachineEvent, NO_RESPONSE, NodeName, Output,
+    ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_plan::{EventName, Irregularity, Plan};
-use retrial_types::{Offset, TopicPartition};
 use serde::{Deserialize, Serialize};
 
 /// An event that matters to a contract.
@@ -120,94 +119,18 @@ impl Recording {
             };
             (name.clone(), group)
         });
-        let aborted =
-            sends(history).filter_map(|(_, record)| Some((record.clone(), aborted_in(record)?)));
+        let aborted = events.iter().filter_map(|event| match event.kind.program()? {
+            ProgramEvent::Output(output) => {
+                let record = output.record.as_ref()?;
+                Some((record.clone(), aborted_in(record)?))
+            }
+            _ => None,
+        });
         Recording {
             observations: events.iter().filter_map(|event| Observation::of(event, plan)).collect(),
             end: events.last().map_or(0, |event| event.at),
             groups: groups.collect(),
             aborted: aborted.collect(),
         }
-    }
-}
-
-/// Returns the records that real programs have sent, each with its event.
-fn sends(history: &History) -> impl Iterator<Item = (EventId, &RecordId)> {
-    history.events.iter().filter_map(|event| match event.kind.program()? {
-        ProgramEvent::Output(output) => Some((event.id, output.record.as_ref()?)),
-        _ => None,
-    })
-}
-
-/// What only Kafka's final logs can tell. The default is for the time before they are read: each record is in them once, in the order of the sends.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct FinalLogs {
-    /// The number of committed copies of each record that does not have exactly one.
-    pub(crate) copies: BTreeMap<RecordId, usize>,
-    /// The records without a copy that were acknowledged, and not aborted. With `acks=0`, each send counts as acknowledged.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) lost: BTreeSet<RecordId>,
-    /// The records whose last copy follows one that was sent later. Each has the latest such send, and its distance from that in the log.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) late: BTreeMap<RecordId, (EventId, usize)>,
-    /// By group and producer, the numbers of the records that had to be processed.
-    pub(crate) required: Option<BTreeMap<String, BTreeMap<String, BTreeSet<u64>>>>,
-}
-
-impl FinalLogs {
-    /// `copies` returns the places of the committed copies of a record. `required` has the group, the producer and the number of each record that
-    /// had to be processed.
-    pub fn new<'h>(
-        history: &History,
-        copies: impl Fn(&RecordId) -> Vec<(&'h TopicPartition, Offset)>,
-        may_be_aborted: impl Fn(&RecordId) -> bool,
-        required: impl Iterator<Item = (&'h str, (&'h str, u64))>,
-    ) -> Self {
-        let mut by_group = BTreeMap::<String, BTreeMap<String, BTreeSet<u64>>>::new();
-        for (group, (producer, number)) in required {
-            by_group
-                .entry(group.into())
-                .or_default()
-                .entry(producer.into())
-                .or_default()
-                .insert(number);
-        }
-        let (mut counts, mut stored) = (BTreeMap::new(), Vec::new());
-        for (event, record) in sends(history) {
-            let places = copies(record);
-            counts.extend((places.len() != 1).then(|| (record.clone(), places.len())));
-            stored.extend(places.into_iter().max().map(|place| (place, event, record)));
-        }
-        stored.sort();
-        let mut late = BTreeMap::new();
-        for log in stored.chunk_by(|((one, _), ..), ((other, _), ..)| one == other) {
-            let mut newest = (EventId(0), 0);
-            for (_, event, record) in log {
-                if *event < newest.0 {
-                    newest.1 += 1;
-                    late.insert(RecordId::clone(record), newest);
-                } else {
-                    newest = (*event, 0);
-                }
-            }
-        }
-        let lost = history.events.iter().filter_map(|event| match event.kind.program()? {
-            ProgramEvent::SendEnded { record, outcome: Outcome::Ok, .. } => {
-                (counts.get(record) == Some(&0) && !may_be_aborted(record)).then(|| record.clone())
-            }
-            _ => None,
-        });
-        FinalLogs { lost: lost.collect(), copies: counts, late, required: Some(by_group) }
-    }
-
-    pub(crate) fn copies(&self, record: &RecordId) -> usize {
-        self.copies.get(record).copied().unwrap_or(1)
-    }
-
-    pub(crate) fn is_required(&self, group: &str, producer: &str, number: u64) -> bool {
-        self.required.as_ref().is_none_or(|groups| {
-            let numbers = groups.get(group).and_then(|producers| producers.get(producer));
-            numbers.is_some_and(|numbers| numbers.contains(&number))
-        })
     }
 }

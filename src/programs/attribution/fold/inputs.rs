@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use retrial_history::{Change, Content, Delivery, Medium, NodeName, Output, ProgramEvent, Source};
+use retrial_history::{Change, Content, Delivery, Medium, Output, ProgramEvent, Source};
 
 use super::{
     pipeline::Provenance,
@@ -38,7 +38,7 @@ impl Subject {
                 if self.machines.contains(&event.node) =>
             {
                 let is_input = topics.contains(&delivery.partition.topic.0);
-                if !self.on_copy(&event.node, delivery) && is_input {
+                if !self.on_copy(event, delivery) && is_input {
                     if let Some(provenance) = provenance {
                         self.adopt(event, delivery, content, provenance);
                     }
@@ -72,7 +72,7 @@ impl Subject {
         provenance: Option<&Provenance>,
     ) {
         let work = self.ledger.add_input(Origin::of(delivery), event.id, content);
-        self.ledger.add_receipt(work, &event.node, delivery);
+        self.ledger.add_receipt(work, event, delivery);
         let class = self.judge().class(work);
         let is_foreign = self.spec.has_serial_run && matches!(class, Class::Other(_));
         let is_first = self.ledger.inputs[work].receipts.len() == 1;
@@ -145,7 +145,7 @@ impl Subject {
     }
 
     /// Handles the receipt of a record that the group has sent itself. Returns false if it continues no known work.
-    pub(super) fn on_copy(&mut self, machine: &NodeName, delivery: &Delivery) -> bool {
+    fn on_copy(&mut self, event: &Observation, delivery: &Delivery) -> bool {
         let Some((record, index)) = delivery
             .record
             .as_ref()
@@ -163,7 +163,7 @@ impl Subject {
             let original = receipt
                 .filter(|_| !is_copy)
                 .map(|receipt| &self.ledger.inputs[*work].receipts[receipt].delivery);
-            self.ledger.add_receipt(*work, machine, &original.unwrap_or(delivery).clone());
+            self.ledger.add_receipt(*work, event, &original.unwrap_or(delivery).clone());
         }
         !originals.is_empty()
     }

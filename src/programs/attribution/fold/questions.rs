@@ -17,8 +17,8 @@ use crate::{
         ledger::{Assumption, Origin, Rejection, Write},
         spec::Destination,
     },
+    logs::Logs,
     propose::{RETRY_FIELDS, looks_like_work},
-    recording::FinalLogs,
 };
 
 /// A question, with the event that shows it.
@@ -28,7 +28,7 @@ pub(crate) type Asked = (Option<EventId>, Question);
 pub(crate) struct Questions<'q> {
     judge: &'q Judge<'q>,
     of: &'q Arc<str>,
-    logs: &'q FinalLogs,
+    logs: &'q Logs,
     /// How often each input has each effect at the end, without any assumption.
     certain: BTreeMap<(InputIndex, usize), usize>,
     /// The assumptions under which it has further ones, each with its write.
@@ -36,7 +36,7 @@ pub(crate) struct Questions<'q> {
 }
 
 impl<'q> Questions<'q> {
-    pub fn new(judge: &'q Judge<'q>, of: &'q Arc<str>, logs: &'q FinalLogs) -> Self {
+    pub fn new(judge: &'q Judge<'q>, of: &'q Arc<str>, logs: &'q Logs) -> Self {
         let (mut certain, mut assumed) = (BTreeMap::new(), Vec::new());
         for write in &judge.ledger.writes {
             let copies = write.copies(logs);

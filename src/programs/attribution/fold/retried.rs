@@ -9,7 +9,7 @@ use retrial_history::{Change, ProgramEvent};
 use super::{patches::is_retry_store, subject::Subject};
 use crate::{
     judge::ledger::{Match, Write},
-    recording::FinalLogs,
+    logs::Logs,
 };
 
 /// How a record that has a copy has got its usual outputs.
@@ -22,7 +22,7 @@ enum Completion {
 }
 
 impl Subject {
-    pub(super) fn withdraw_dead_letters(&mut self, logs: &FinalLogs) {
+    pub(super) fn withdraw_dead_letters(&mut self, logs: &Logs) {
         let proposed = self.proposed_dead_letters(logs);
         let completed = proposed
             .filter_map(|(index, copy)| Some((index, copy, self.completion(index, copy, logs)?)));
@@ -46,7 +46,7 @@ impl Subject {
 
     /// True if a record that is owed has a proposed dead letter, or a copy where further writes are waived. A timer may yet complete
     /// that record, or repeat its work.
-    pub(super) fn may_retry(&self, logs: &FinalLogs) -> bool {
+    pub(super) fn may_retry(&self, logs: &Logs) -> bool {
         let (judge, is_owed) = (self.judge(), |work| !self.ledger.is_waived(work));
         let is_waived_copy = |write: &Write| {
             let (name, content) = (&write.output.destination, &write.output.content);
@@ -61,7 +61,7 @@ impl Subject {
     }
 
     /// Returns the existing writes that count as a dead letter only under a proposed patch, each by its index.
-    fn proposed_dead_letters(&self, logs: &FinalLogs) -> impl Iterator<Item = (usize, Match)> {
+    fn proposed_dead_letters(&self, logs: &Logs) -> impl Iterator<Item = (usize, Match)> {
         let writes = self.ledger.writes.iter().enumerate().filter(|(_, write)| {
             !write.assumptions.is_empty()
                 && self.is_group()
@@ -78,7 +78,7 @@ impl Subject {
     }
 
     /// Returns `None` unless the record of which a write is a copy has its usual outputs.
-    fn completion(&self, index: usize, copy: Match, logs: &FinalLogs) -> Option<Completion> {
+    fn completion(&self, index: usize, copy: Match, logs: &Logs) -> Option<Completion> {
         let writes = &self.ledger.writes;
         // A row may be marked as done after the retry.
         let created = std::iter::successors(Some(index), |own| writes[*own].previous).last();

@@ -21,8 +21,8 @@ use crate::{
         unexpected::Remains,
         unusual, variables,
     },
+    logs::Logs,
     propose,
-    recording::FinalLogs,
 };
 
 /// What a trial should wait for, although no checker does. The last takes longest.
@@ -38,7 +38,7 @@ impl Subject {
     /// Returns how the totals of the required destinations, or of the others, differ from the serial run.
     pub(super) fn totals(
         &self,
-        logs: &FinalLogs,
+        logs: &Logs,
         sent: &Sent,
         are_asked: bool,
     ) -> Vec<(&Destination, Finding)> {
@@ -54,7 +54,6 @@ impl Subject {
                 .compare()
                 .into_iter()
                 .chain(unusual::check(&totals))
-                .chain(lost::check(&totals))
                 .chain(kept::check(&totals));
             findings.map(move |finding| (destination, finding))
         });
@@ -62,7 +61,7 @@ impl Subject {
     }
 
     /// Returns an output whose totals are in question, or have several right values.
-    pub(super) fn inexact_total(&self, logs: &FinalLogs, sent: &Sent) -> Option<Arc<str>> {
+    pub(super) fn inexact_total(&self, logs: &Logs, sent: &Sent) -> Option<Arc<str>> {
         let judge = &self.judge();
         let ambiguous = self.spec.of_work().find(|destination| {
             !Totals { judge, name: &self.name, destination, logs, sent }.has_one_right_value()
@@ -73,7 +72,7 @@ impl Subject {
     }
 
     /// Returns what is missing so far, although no checker waits for it.
-    pub(super) fn awaited(&self, logs: &FinalLogs) -> Option<Awaited> {
+    pub(super) fn awaited(&self, logs: &Logs) -> Option<Awaited> {
         let mut left = self.ledger.writes.iter().filter(|write| write.next.is_none());
         if left.any(|write| self.spec.must_remove(write) && propose::looks_like_work(&write.output))
             || self.may_retry(logs)
@@ -91,7 +90,7 @@ impl Subject {
     }
 
     /// Reports the totals that differ, and the questions.
-    pub(super) fn conclude(&mut self, logs: &FinalLogs, sent: &Sent) {
+    pub(super) fn conclude(&mut self, logs: &Logs, sent: &Sent) {
         let judge = &self.judge();
         let remains = Remains { judge, of: &self.name, logs };
         let mut doubtful = doubtful(&remains, |topic| self.reads.contains(topic));
@@ -114,9 +113,13 @@ impl Subject {
             let totals = Totals { judge, name: &self.name, destination, logs, sent };
             Some((destination, Withheld::of(&totals)?.check()?))
         }));
+        let lost = Vec::from_iter(self.spec.destinations.values().filter_map(|destination| {
+            let totals = Totals { judge, name: &self.name, destination, logs, sent };
+            Some((destination, lost::check(&totals)?))
+        }));
         let of_words = variables::check(&remains).into_iter().chain(times::check(&remains));
         for (destination, Finding { deviation, mut what, write, unless }) in
-            findings.into_iter().flatten().chain(shares).chain(of_words)
+            findings.into_iter().flatten().chain(lost).chain(shares).chain(of_words)
         {
             let output = destination.name.clone();
             tracing::debug!(

@@ -16,8 +16,9 @@ use super::{
 };
 use crate::{
     judge::{declared::Declared, ledger::Origin, spec::Spec, totals::Excuse},
+    logs::Logs,
     propose::PlantedIds,
-    recording::{Fact, FinalLogs, Observation},
+    recording::{Fact, Observation},
 };
 
 /// The attribution of one trial.
@@ -27,10 +28,17 @@ pub struct Attribution {
     topics: HashMap<RecordId, Arc<str>>,
     /// True from a fault until the end of its round.
     has_faults: bool,
-    /// True from the end of the first such round. The damage of a fault may occur in a later one.
-    has_had_faults: bool,
-    /// True from the end of that round or a later one until the next input or fault.
-    is_between_rounds: bool,
+    phase: Phase,
+}
+
+/// Where a trial is. The damage of a fault may occur in a later round, so each counts from the first fault on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    /// Until the end of the first round with a fault.
+    FirstRound,
+    /// Until the next input or fault.
+    BetweenRounds,
+    LaterRound,
 }
 
 impl Attribution {
@@ -70,8 +78,7 @@ impl Attribution {
             subjects,
             topics: HashMap::default(),
             has_faults: false,
-            has_had_faults: false,
-            is_between_rounds: false,
+            phase: Phase::FirstRound,
         }
     }
 
@@ -83,9 +90,9 @@ impl Attribution {
     /// Folds the next event of the history.
     pub fn apply(&mut self, event: &Observation) -> Vec<Derived> {
         self.subjects.iter_mut().for_each(|subject| subject.ledger.beginnings.observe(event));
-        if matches!(event.fact, Fact::Input(_) | Fact::Fault)
-            && std::mem::take(&mut self.is_between_rounds)
+        if matches!(event.fact, Fact::Input(_) | Fact::Fault) && self.phase == Phase::BetweenRounds
         {
+            self.phase = Phase::LaterRound;
             self.subjects.iter_mut().for_each(|subject| subject.ledger.later_rounds.push(event.id));
         }
         match &event.fact {
@@ -144,8 +151,9 @@ impl Attribution {
                 }
             }
             Fact::RoundEnded => {
-                self.has_had_faults |= std::mem::take(&mut self.has_faults);
-                self.is_between_rounds = self.has_had_faults;
+                if std::mem::take(&mut self.has_faults) || self.phase == Phase::LaterRound {
+                    self.phase = Phase::BetweenRounds;
+                }
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.has_bad_record = false);
             }
             Fact::Started => {
@@ -158,7 +166,7 @@ impl Attribution {
     }
 
     /// Returns how the required numbers and final values differ from the serial runs so far.
-    pub fn deviations(&self, logs: &FinalLogs) -> Vec<Deviation> {
+    pub fn deviations(&self, logs: &Logs) -> Vec<Deviation> {
         let findings =
             self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
         // A total below its bound may only be late.
@@ -168,7 +176,7 @@ impl Attribution {
 
     /// Returns an output whose totals could hide the damage of a further fault. That may cancel a difference that is only a question,
     /// or lead from one right value to another, as when a loss looks like the missing share of a dead letter.
-    pub fn inexact_total(&self, logs: &FinalLogs) -> Option<Arc<str>> {
+    pub fn inexact_total(&self, logs: &Logs) -> Option<Arc<str>> {
         self.subjects.iter().find_map(|subject| subject.inexact_total(logs, &self.topics))
     }
 
@@ -181,12 +189,12 @@ impl Attribution {
     }
 
     /// Returns what is missing so far, although no checker waits for it.
-    pub fn awaited(&self, logs: &FinalLogs) -> Option<Awaited> {
+    pub fn awaited(&self, logs: &Logs) -> Option<Awaited> {
         self.subjects.iter().filter_map(|subject| subject.awaited(logs)).max()
     }
 
     /// Returns what follows once all inputs and outputs are known.
-    pub fn finish(&mut self, logs: &FinalLogs) -> Vec<Derived> {
+    pub fn finish(&mut self, logs: &Logs) -> Vec<Derived> {
         self.subjects.iter_mut().for_each(|subject| subject.withdraw_dead_letters(logs));
         for index in 0..self.subjects.len() {
             let own = &self.subjects[index];

@@ -21,7 +21,8 @@ use crate::{
         items::{Item, Layout, is_masked, payload, without_indices},
         template::is_null,
     },
-    recording::{Fact, FinalLogs, Observation},
+    logs::Logs,
+    recording::{Fact, Observation},
 };
 
 /// The field that marks the removal of an entry which is older than the trial.
@@ -152,6 +153,7 @@ impl Input {
 
 /// One delivery of a record to a machine.
 pub(crate) struct Receipt {
+    pub event: EventId,
     pub machine: NodeName,
     pub delivery: Delivery,
     pub effects: BTreeSet<usize>,
@@ -209,18 +211,18 @@ pub(crate) struct Write {
 
 impl Write {
     /// Returns how often it exists.
-    pub fn copies(&self, logs: &FinalLogs) -> usize {
+    pub fn copies(&self, logs: &Logs) -> usize {
         self.output.record.as_ref().map_or(1, |record| logs.copies(record))
     }
 
     /// Returns a key that sorts writes in the order in which they took effect. For a record, its last copy in the log decides.
-    pub fn position(&self, logs: &FinalLogs) -> (EventId, usize) {
+    pub fn position(&self, logs: &Logs) -> (EventId, usize) {
         let late = self.output.record.as_ref().and_then(|record| logs.late.get(record));
         late.copied().unwrap_or((self.event, 0))
     }
 
     /// True if it is a record that Kafka has acknowledged, and then lost.
-    pub fn is_lost(&self, logs: &FinalLogs) -> bool {
+    pub fn is_lost(&self, logs: &Logs) -> bool {
         self.output.record.as_ref().is_some_and(|record| logs.lost.contains(record))
     }
 
@@ -428,7 +430,8 @@ impl Ledger {
         self.defect(work) == Some(Irregularity::Malformed)
     }
 
-    pub fn add_receipt(&mut self, work: InputIndex, machine: &NodeName, delivery: &Delivery) {
+    pub fn add_receipt(&mut self, work: InputIndex, event: &Observation, delivery: &Delivery) {
+        let machine = &event.node;
         self.working.insert(machine.clone());
         // A pattern may leave out the topic, or the partition too: see [`Field::PLACE`].
         let place = format!("{}@{}", delivery.partition, delivery.offset);
@@ -441,12 +444,18 @@ impl Ledger {
         }
         let (machine, delivery) = (machine.clone(), delivery.clone());
         receipts.push(Receipt {
+            event: event.id,
             machine,
             delivery,
             effects: BTreeSet::new(),
             turns: BTreeMap::new(),
             is_open: true,
         });
+    }
+
+    /// Returns the index of an event's round. The first has all that precedes the first fault.
+    pub fn round_of(&self, event: EventId) -> usize {
+        self.later_rounds.partition_point(|start| *start <= event)
     }
 
     pub fn on_restart(&mut self, machine: &NodeName) {

@@ -1,16 +1,17 @@
 //! Asks about a total or a final value that may only look right, because Kafka has lost, repeated or reordered a record.
 //!
-//! Until the final logs are read, each record counts once, in the order of its send. So a trial may go on after a round that has left a
-//! value wrong, and a later round may make up for that. A program does not send an acknowledged record again, so the loss or the late
-//! copy of one is made up for only by chance, in whatever round: by a duplicate in a count, or by the next value of an entry.
+//! A trial goes on only if its totals are right within the bounds of [`Sends`](crate::Sends). Those do not show that Kafka has lost an
+//! acknowledged record, or has stored a further copy of one. A program does not send such a record again, so that is made up for only
+//! by chance, in whatever round: by a duplicate in a count, or by the next value of an entry. The same goes for a failed send that a
+//! program ignores.
 
-use std::{iter::successors, time::Duration};
+use std::time::Duration;
 
 use retrial_history::{Deviation, EventId};
 use retrial_plan::Untested;
 
 use crate::judge::{
-    ledger::{Input, Ledger, Write},
+    ledger::{Input, Ledger, Receipt, Write},
     template::Fields,
     totals::{Count, Excuse, Finding, Totals},
 };
@@ -36,9 +37,9 @@ pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
     Some(Finding::new(Some(Deviation::Shortfall), what, Some(event)).unless(Excuse::LostRecord))
 }
 
-/// True if a further round began in this period, after a fault.
-fn spans_rounds(ledger: &Ledger, from: EventId, to: Option<&Write>) -> bool {
-    ledger.later_rounds.iter().any(|start| from < *start && to.is_none_or(|to| *start < to.event))
+/// True if a further round has begun since this event.
+fn is_in_earlier_round(ledger: &Ledger, event: EventId) -> bool {
+    ledger.round_of(event) < ledger.later_rounds.len()
 }
 
 /// True if two writes differ only in what the contract masks.
@@ -54,26 +55,45 @@ fn have_same_value(totals: &Totals<'_>, one: &Write, other: &Write) -> bool {
 fn lost_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
     let Totals { judge, destination, logs, .. } = *totals;
     let ledger = judge.ledger;
-    let mut missing = ledger.writes_to(&destination.name).filter(|write| write.copies(logs) == 0);
-    missing.find(|write| {
-        if destination.entries.is_none() {
-            let is_counted = destination.has_totals() && counted(write).next().is_some();
-            return is_counted && spans_rounds(ledger, write.event, None);
-        }
-        let stored = |step: fn(&Write) -> Option<usize>| {
-            let others = successors(step(write), move |other| step(&ledger.writes[*other]));
-            others.map(|other| &ledger.writes[other]).filter(|other| other.copies(logs) > 0)
-        };
-        // It repeats the last value, or one of a member that has taken over, as the aborted write of a zombie does.
-        let since = stored(|own| own.previous)
-            .take_while(|other| !write.is_lost(logs) && other.output.by != write.output.by);
-        let mut known = stored(|own| own.previous).take(1).chain(since);
-        // Without a later value, the comparison shows the loss.
-        let is_overwritten = write.is_lost(logs) && stored(|own| own.next).next().is_some();
-        let next = write.next.map(|next| &ledger.writes[next]);
-        (is_overwritten || spans_rounds(ledger, write.event, next))
-            && !known.any(|other| have_same_value(totals, other, write))
+    if destination.entries.is_none() {
+        return ledger.writes_to(&destination.name).find(|write| {
+            let is_counted = || destination.has_totals() && counted(write).next().is_some();
+            write.is_lost(logs) && is_counted() && is_in_earlier_round(ledger, write.event)
+        });
+    }
+    ledger.entries(&destination.name).into_iter().find_map(|writes| {
+        let (stored, last) = (totals.as_stored(writes.clone()), *writes.last()?);
+        let ends_right = stored.last().is_some_and(|own| have_same_value(totals, own, last));
+        writes.into_iter().filter(|write| write.copies(logs) == 0).find(|write| {
+            let repeats = |other: &&Write| have_same_value(totals, other, write);
+            let (earlier, later): (Vec<_>, Vec<_>) =
+                stored.iter().copied().partition(|other| other.event < write.event);
+            // A program may repeat a whole batch of sends. A merged entry may skip values.
+            let is_resent = later.iter().any(|other| {
+                ledger.round_of(other.event) == ledger.round_of(write.event) && repeats(other)
+            });
+            let is_dropped = || !is_resent && !destination.is_merged && is_ignored(ledger, write);
+            // Otherwise the comparison shows the loss.
+            let is_hidden = !later.is_empty() || ends_right;
+            is_hidden
+                && !earlier.last().is_some_and(repeats)
+                && (write.is_lost(logs) || is_dropped())
+        })
     })
+}
+
+/// True if no record for which a failed or aborted write may have been made was delivered again in its round, or diverted.
+fn is_ignored(ledger: &Ledger, write: &Write) -> bool {
+    let is_in_round =
+        |receipt: &Receipt| ledger.round_of(receipt.event) == ledger.round_of(write.event);
+    let is_own =
+        |receipt: &Receipt| receipt.machine == write.output.by && receipt.event < write.event;
+    let are_handled = Vec::from_iter(ledger.inputs.iter().filter_map(|input| {
+        let own =
+            input.receipts.iter().rposition(|receipt| is_own(receipt) && is_in_round(receipt))?;
+        Some(input.diverted_to.is_some() || input.receipts.get(own + 1).is_some_and(is_in_round))
+    }));
+    !are_handled.is_empty() && !are_handled.contains(&true)
 }
 
 /// Returns a write that has replaced a newer value in the log, unless it is a final value that is compared.
@@ -91,7 +111,7 @@ fn late_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
             let is_hidden = match stored[at..].iter().find(|other| other.event > newest.event) {
                 Some(next) => {
                     newest.output.by == write.output.by
-                        || spans_rounds(judge.ledger, write.event, Some(next))
+                        || judge.ledger.round_of(write.event) < judge.ledger.round_of(next.event)
                 }
                 None => destination.entries.is_none(),
             };
@@ -109,7 +129,7 @@ fn lost_input<'t>(totals: &Totals<'t>) -> Option<&'t Input> {
         let is_lost = !input.receipts.is_empty()
             && !ledger.is_waived(work)
             && !totals.remains().is_owed(&class);
-        (is_lost && optional.contains(&class) && spans_rounds(ledger, input.event, None))
+        (is_lost && optional.contains(&class) && is_in_earlier_round(ledger, input.event))
             .then_some(input)
     })
 }
@@ -122,7 +142,7 @@ fn balanced_count(totals: &Totals<'_>) -> Option<(EventId, String)> {
     }
     let (counts, _) = totals.tally(&totals.optional_shares());
     counts.into_iter().find_map(|Count { fields, actual, expected: [least, most], .. }| {
-        // A batch is listed once for each of its items.
+        // A batch is listed once for each of its items. The count has only the writes that exist.
         let writes = Vec::from_iter(
             judge
                 .ledger

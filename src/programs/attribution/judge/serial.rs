@@ -217,7 +217,7 @@ impl SerialRun {
                         {
                             let work =
                                 ledger.add_input(Origin::of(delivery), event.id, &input.content);
-                            ledger.add_receipt(work, &event.node, delivery);
+                            ledger.add_receipt(work, event, delivery);
                         }
                         (Source::Request(number), None) => {
                             let origin = Origin::Numbered(event.node.clone(), *number);

@@ -33,7 +33,7 @@ use crate::{
         },
         unexpected::{Leftover, Remains, surplus},
     },
-    recording::FinalLogs,
+    logs::Logs,
 };
 
 /// The topic of each record that has been sent.
@@ -120,7 +120,7 @@ pub(crate) struct Totals<'t> {
     pub judge: &'t Judge<'t>,
     pub name: &'t str,
     pub destination: &'t Destination,
-    pub logs: &'t FinalLogs,
+    pub logs: &'t Logs,
     pub sent: &'t Sent,
 }
 

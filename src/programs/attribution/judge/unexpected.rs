@@ -19,7 +19,7 @@ use crate::{
         spec::Destination,
         template::is_null,
     },
-    recording::FinalLogs,
+    logs::Logs,
 };
 
 /// What an item is that has the id of a record, and counts for none.
@@ -41,7 +41,7 @@ pub(crate) enum Leftover {
 pub(crate) struct Remains<'r> {
     pub judge: &'r Judge<'r>,
     pub of: &'r str,
-    pub logs: &'r FinalLogs,
+    pub logs: &'r Logs,
 }
 
 impl<'r> Remains<'r> {

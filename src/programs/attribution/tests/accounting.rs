@@ -6,7 +6,7 @@ use retrial_plan::Guarantee;
 use super::*;
 use crate::judge::{alternatives::quotes, repeats::is_reachable};
 
-const ALL: &[u64] = &[0, 1, 2, 3];
+pub(super) const ALL: &[u64] = &[0, 1, 2, 3];
 
 /// One of each medium that holds work. `#` is the record's number.
 const SINKS: &[&str] = &["POST", "POST/#", "table/#", "topic~bills", "topic~bills/#", "cache/#"];
@@ -15,15 +15,15 @@ const SINKS: &[&str] = &["POST", "POST/#", "table/#", "topic~bills", "topic~bill
 const OTHERS: &[&str] = &["spare", "spare/#", "refunds/#", "topic~refunds", "DELETE/#"];
 
 /// True if a verdict passes where duplicates are allowed.
-fn passes(verdict: &str) -> bool {
+pub(super) fn passes(verdict: &str) -> bool {
     verdict.split(", ").all(|part| ["", "Excess"].contains(&part) || part.starts_with("twice"))
 }
 
-fn write(sink: &str, fields: &str, record: u64) -> String {
+pub(super) fn write(sink: &str, fields: &str, record: u64) -> String {
     format!("{sink} {fields};").replace('#', &record.to_string())
 }
 
-const RIGHT: &str = "id=order-# sku=lamp amount=25";
+pub(super) const RIGHT: &str = "id=order-# sku=lamp amount=25";
 
 /// Content that no repetition has. Adding the amount again after a redelivery gives 50.
 fn wrong() -> impl Strategy<Value = String> {
@@ -456,7 +456,7 @@ fn a_round_follows_only_if_a_total_would_show_its_loss_or_duplicate() {
         for (end, sum) in ends.iter().flat_map(|end| [75, 100, 125].map(|sum| (end, sum))) {
             let round = format!("3; fault; {end} {}", total(sum));
             let trial = apply(&plan, Some(&spec), &(steps(program, &ALL[..3], 400) + &round)).0;
-            let logs = &FinalLogs::default();
+            let logs = &Logs::default();
             let goes_on = trial.deviations(logs).is_empty() && trial.inexact_total(logs).is_none();
             assert!(goes_on || (end, sum) != (&usual, 100), "{lines}: {round}");
             assert!(goes_on || (end, sum) != (&ends[1], 100) || lines.contains("waive"), "{round}");
@@ -471,151 +471,6 @@ fn a_round_follows_only_if_a_total_would_show_its_loss_or_duplicate() {
         }
     }
     assert_eq!(hidden, [""; 0]);
-}
-
-/// What becomes of a record that a program sends.
-#[derive(Clone, Copy, PartialEq, Debug)]
-enum Fate {
-    Stored,
-    Repeated,
-    /// The program learns that its send has failed.
-    Failed,
-    /// Kafka loses it after the acknowledgement.
-    Lost,
-    /// A further copy follows the next record.
-    Overtaken,
-}
-
-/// Returns the findings and the questions at the end of these steps, whose sends have these fates.
-fn with_fates(lines: &str, program: Program, steps: &str, fates: &[Fate]) -> String {
-    let plan = plan(&format!("[contract.billing]\n{lines}"));
-    let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
-    let history = history(&plan, steps);
-    let sends = history.events.iter().filter_map(|event| match event.kind.program()? {
-        ProgramEvent::Output(output) => output.record.clone(),
-        _ => None,
-    });
-    let sends = Vec::from_iter(sends);
-    let fates = BTreeMap::from_iter(sends.iter().zip(fates.iter().copied()));
-    let (partition, mut log, mut overtaken) = (&TopicPartition::new("bills", 0), Vec::new(), None);
-    for record in &sends {
-        let fate = fates.get(record).copied().unwrap_or(Fate::Stored);
-        let copies = match fate {
-            Fate::Stored | Fate::Overtaken => 1,
-            Fate::Repeated => 2,
-            Fate::Failed | Fate::Lost => 0,
-        };
-        log.extend(vec![record; copies].into_iter().chain(overtaken));
-        overtaken = (fate == Fate::Overtaken).then_some(record);
-    }
-    let copies = |record: &RecordId| {
-        let own = (0..).zip(&log).filter(|(_, stored)| **stored == record);
-        own.map(|(offset, _)| (partition, Offset(offset))).collect()
-    };
-    let has_failed = |record: &RecordId| fates.get(record) == Some(&Fate::Failed);
-    let logs = FinalLogs::new(&history, copies, has_failed, std::iter::empty());
-    let events = apply(&plan, Some(&spec), steps).0.finish(&FinalLogs { required: None, ..logs });
-    let found = events.into_iter().filter_map(|derived| match derived.event {
-        ProgramEvent::Deviated { how, .. } => Some(format!("{how:?}")),
-        ProgramEvent::Asked(question) => Some(question.answer.clone()),
-        _ => None,
-    });
-    Vec::from_iter(found).join(", ")
-}
-
-const TICK: Program = |_, _| "topic~ticks event=sale".into();
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
-
-    /// Each record has a round of its own. A program may repeat a send, and may ignore that one has failed.
-    #[test]
-    fn no_round_makes_up_for_what_kafka_has_lost_of_a_count_in_another(
-        rounds in prop::collection::vec(
-            prop::collection::vec(select(&[Fate::Stored, Fate::Repeated, Fate::Failed, Fate::Lost][..]), 1..3),
-            ALL.len(),
-        ),
-    ) {
-        let steps = rounds.iter().zip(ALL).map(|(sends, record)| {
-            format!("fault; {record}; {} calm;", format!("{};", TICK(0, 0)).repeat(sends.len()))
-        });
-        let verdict = with_fates("", TICK, &String::from_iter(steps), &rounds.concat());
-        let is_stored = |fate: &Fate| matches!(fate, Fate::Stored | Fate::Repeated);
-        let has_lost = |sends: &Vec<Fate>| !sends.iter().any(is_stored);
-        let (last, earlier) = rounds.split_last().unwrap();
-        if earlier.iter().any(has_lost) || (has_lost(last) && last.contains(&Fate::Lost)) {
-            prop_assert!(!passes(&verdict), "{}", verdict);
-        } else if rounds.concat().iter().all(is_stored) {
-            prop_assert!(passes(&verdict), "{}", verdict);
-        }
-    }
-}
-
-#[test]
-fn a_record_that_kafka_has_lost_or_repeated_is_a_question_only_if_a_total_may_hide_that() {
-    use Fate::*;
-    let value: Program = |_, now| format!("topic~sums/0 key=all value.sum={}", now % 100 + 1);
-    let [ticks, sums] = [TICK, value].map(|program| steps(program, ALL, 400));
-    let again = format!("fault; {ticks} 3; {}", TICK(0, 0));
-    let short = format!("fault; {} 3", steps(TICK, &ALL[..3], 400));
-    let later = |steps: &str| steps.replacen(";1;", "; calm; 1;", 1);
-    for (program, steps, fates, is_asked) in [
-        (TICK, again.clone(), &[Lost][..], true),
-        (TICK, again.clone(), &[Failed], false),
-        (TICK, later(&again), &[Failed], true),
-        (TICK, later(&again), &[Repeated], false),
-        (TICK, format!("fault; {ticks} calm; fault; {}", TICK(0, 0)), &[Failed], true),
-        (TICK, format!("fault; {ticks} calm; {}", TICK(0, 0)), &[Failed], false),
-        (TICK, short, &[Repeated], true),
-        // These two are findings.
-        (TICK, format!("fault; {ticks}"), &[Lost], false),
-        (value, format!("fault; {sums}"), &[Stored, Stored, Lost, Lost], false),
-        (value, format!("fault; {sums}"), &[Lost], true),
-        (value, format!("fault; {sums}"), &[Failed], false),
-        (value, format!("fault; {sums}"), &[Overtaken], true),
-        (
-            value,
-            format!("fault; @2; {sums} @1; 1; {}; calm; 3", value(1, 1)),
-            &[Stored, Stored, Stored, Stored, Failed],
-            false,
-        ),
-        (value, later(&format!("fault; 0; {}; {sums}", value(0, 0))), &[Stored, Failed], false),
-        (value, later(&format!("fault; {sums}")), &[Failed], true),
-        (value, later(&format!("fault; calm; {sums}")), &[Failed], true),
-    ] {
-        let verdict = with_fates("", program, &steps, fates);
-        assert_eq!(verdict.contains("lost, repeated"), is_asked, "{steps} {fates:?}: {verdict}");
-        assert!(!is_asked || passes(&with_fates(&verdict, program, &steps, fates)), "{verdict}");
-    }
-}
-
-#[test]
-fn the_records_of_a_key_have_the_order_of_the_log() {
-    use Fate::*;
-    let value: Program = |_, now| format!("topic~sums/0 key=all value.sum={}", now % 100 + 1);
-    let verdict =
-        |fates| with_fates("", value, &format!("fault; {}", steps(value, ALL, 400)), fates);
-    assert_eq!(verdict(&[Stored, Stored, Repeated]), "");
-    assert_eq!(verdict(&[Stored, Stored, Overtaken]), "Stale, Shortfall");
-    // Each record has a key of its own, which gets two values.
-    let states: Program = |record, _| {
-        ["new", "paid"]
-            .map(|state| write("topic~bills/#", &format!("{RIGHT} state={state}"), record))
-            .concat()
-    };
-    let verdict =
-        |fates| with_fates("", states, &format!("fault; {}", steps(states, ALL, 400)), fates);
-    assert_eq!(verdict(&[Stored, Overtaken]), "");
-    assert!(!passes(&verdict(&[Overtaken])));
-    let events: Program = |record, _| {
-        ["new", "paid"]
-            .map(|state| write("topic~bills", &format!("key=order-# state={state}"), record))
-            .concat()
-    };
-    let verdict =
-        |fates| with_fates("", events, &format!("fault; {}", steps(events, ALL, 400)), fates);
-    assert_eq!(verdict(&[Stored, Overtaken]), "");
-    assert!(verdict(&[Overtaken]).contains("order of writes"));
 }
 
 #[test]

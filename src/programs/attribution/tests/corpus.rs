@@ -39,7 +39,7 @@ pub(super) struct Trial {
     pub variant: String,
     pub plan: Arc<Plan>,
     pub recording: Recording,
-    pub logs: FinalLogs,
+    pub logs: Logs,
     /// Whether each guarantee has held, by the ledger that the program keeps.
     ledger: Vec<(String, Guarantee, bool)>,
 }
@@ -147,7 +147,7 @@ impl Recorded {
                 variant: variant.into(),
                 plan: Arc::clone(&self.plan),
                 recording: run,
-                logs: FinalLogs { copies, ..FinalLogs::default() },
+                logs: Logs { copies, ..Logs::default() },
                 ledger: Vec::new(),
             });
         }

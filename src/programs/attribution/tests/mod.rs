@@ -4,6 +4,7 @@
 mod accounting;
 mod corpus;
 mod equal_sends;
+mod logs;
 mod mutations;
 mod properties;
 mod state;
@@ -19,7 +20,7 @@ use retrial_scenario::{Scenario, contracts};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::{
-    Attribution, Derived, FinalLogs, FurtherRuns, Observation, PlantedIds, Proposal, Recording,
+    Attribution, Derived, FurtherRuns, Logs, Observation, PlantedIds, Proposal, Recording,
     SerialRun, Spec, judge::ids::Ids, propose,
 };
 
@@ -250,11 +251,7 @@ fn apply(plan: &Arc<Plan>, spec: Option<&Arc<Spec>>, steps: &str) -> (Attributio
 
 fn fold(plan: &Arc<Plan>, spec: Option<&Arc<Spec>>, steps: &str) -> Vec<ProgramEvent> {
     let (mut attribution, derived) = apply(plan, spec, steps);
-    derived
-        .into_iter()
-        .chain(attribution.finish(&FinalLogs::default()))
-        .map(|it| it.event)
-        .collect()
+    derived.into_iter().chain(attribution.finish(&Logs::default())).map(|it| it.event).collect()
 }
 
 fn judge(program: Program, done: &[u64], rest: &str) -> String {

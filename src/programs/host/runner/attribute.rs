@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_attribution::{Attribution, Awaited, Derived, FinalLogs, Observation};
+use retrial_attribution::{Attribution, Awaited, Derived, Observation, Sends};
 use retrial_env::{Instant, Lock};
 use retrial_history::{Deviation, Event, History, Recorder, Watcher};
 use retrial_plan::Plan;
@@ -11,6 +11,7 @@ use super::{corpus::final_logs, planted::planted_ids, serial::Specs};
 
 pub(super) struct Attributor {
     attribution: Lock<Attribution>,
+    sends: Lock<Sends>,
     /// The events that are still to be recorded.
     derived: Lock<Vec<Derived>>,
     /// The last answer of [`Self::deviations`], with its argument.
@@ -29,6 +30,7 @@ impl Attributor {
         let attribution = Lock::new(Some(attribution).filter(|it| !it.is_empty())?);
         let this = Arc::new(Attributor {
             attribution,
+            sends: Lock::default(),
             derived: Lock::default(),
             last: Lock::default(),
             awaited: Lock::default(),
@@ -39,14 +41,18 @@ impl Attributor {
         Some(this)
     }
 
-    /// Returns how the totals differ from the serial runs. `changed` is the time at which that may last have changed.
+    /// Returns how the totals may differ from the serial runs. `changed` is the time of the last input or output.
     pub fn deviations(&self, changed: Instant) -> Vec<Deviation> {
-        cached(&self.last, changed, || self.attribution.lock().deviations(&FinalLogs::default()))
+        cached(&self.last, changed, || {
+            let (attribution, bounds) = (self.attribution.lock(), self.sends.lock().bounds());
+            bounds.iter().flat_map(|logs| attribution.deviations(logs)).collect()
+        })
     }
 
     /// See [`Attribution::inexact_total`].
     pub fn inexact_total(&self) -> Option<Arc<str>> {
-        self.attribution.lock().inexact_total(&FinalLogs::default())
+        let (attribution, bounds) = (self.attribution.lock(), self.sends.lock().bounds());
+        bounds.iter().find_map(|logs| attribution.inexact_total(logs))
     }
 
     /// See [`Attribution::has_obscured_totals`].
@@ -56,7 +62,10 @@ impl Attributor {
 
     /// Returns what is missing so far, although no checker waits for it.
     pub fn awaited(&self, changed: Instant) -> Option<Awaited> {
-        cached(&self.awaited, changed, || self.attribution.lock().awaited(&FinalLogs::default()))
+        cached(&self.awaited, changed, || {
+            let (attribution, bounds) = (self.attribution.lock(), self.sends.lock().bounds());
+            bounds.iter().filter_map(|logs| attribution.awaited(logs)).max()
+        })
     }
 
     /// Adds what can be derived only from the finished history.
@@ -80,6 +89,9 @@ fn cached<T: Clone>(
 
 impl Watcher for Attributor {
     fn observe(&self, event: &Event) {
+        if self.sends.lock().observe(event) {
+            (*self.last.lock(), *self.awaited.lock()) = (None, None);
+        }
         if let Some(observed) = Observation::of(event, &self.plan) {
             self.derived.lock().extend(self.attribution.lock().apply(&observed));
         }

@@ -5,7 +5,7 @@
 
 use std::{env, fs, path::Path};
 
-use retrial_attribution::{EqualOutputs, FinalLogs, Recording, Rerun};
+use retrial_attribution::{EqualOutputs, Logs, Recording, Rerun};
 use retrial_history::History;
 use retrial_model::Model;
 use retrial_plan::{Expectation, Plan};
@@ -15,14 +15,14 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::planted::planted_ids;
 
-pub(super) fn final_logs(history: &History) -> FinalLogs {
+pub(super) fn final_logs(history: &History) -> Logs {
     let (setup, model) = (&history.setup, &Model::of(history));
     let required = setup.groups.keys().flat_map(|name| {
         let main = setup.main_group(name);
         retrial_guarantees::required_records(model, name).map(move |record| (main, record))
     });
     let copies = |record: &_| model.stored.surviving(record).map(|copy| copy.place()).collect();
-    FinalLogs::new(history, copies, |record| model.transactions.may_be_aborted(record), required)
+    Logs::new(history, copies, required)
 }
 
 pub(super) fn recording(history: &History, plan: &Plan) -> Recording {

@@ -1,0 +1,278 @@
+//! Totals and final values in a topic, when a send is not in the log exactly once.
+
+use proptest::{prelude::*, sample::select};
+use retrial_history::{DecisionReason, EventKind, NodeName, TransactionChange, TransactionResult};
+
+use super::{
+    accounting::{ALL, RIGHT, passes, write},
+    *,
+};
+use crate::Sends;
+use Fate::*;
+
+/// What becomes of a record that a program sends.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Fate {
+    Stored,
+    Repeated,
+    /// A further copy follows the next record.
+    Overtaken,
+    /// It is stored, and the program gets no response.
+    Unconfirmed,
+    /// Its transaction is committed, and the program gets no response to that.
+    Committed,
+    /// The broker rejects it.
+    Failed,
+    /// It is not stored, and the program gets no response.
+    TimedOut,
+    /// The coordinator aborts its transaction.
+    Aborted,
+    /// Kafka loses it after the acknowledgement.
+    Lost,
+}
+
+impl Fate {
+    fn copies(self) -> usize {
+        match self {
+            Stored | Overtaken | Unconfirmed | Committed => 1,
+            Repeated => 2,
+            Failed | TimedOut | Aborted | Lost => 0,
+        }
+    }
+
+    /// Returns the events before and after the output of a send.
+    fn events(self, record: &RecordId, offset: usize) -> [Vec<EventKind>; 2] {
+        let error = "TimeoutException".into();
+        let (outcome, offset) = match self {
+            Failed => (Outcome::Failed { error }, -1),
+            TimedOut | Unconfirmed => (Outcome::Unknown { error }, -1),
+            _ => (Outcome::Ok, offset as i64),
+        };
+        let (partition, offset) = (Some(TopicPartition::new("bills", 0)), Offset(offset));
+        let sent = ProgramEvent::Sent { record: record.clone(), topic: "bills".into(), key: None };
+        let ended = ProgramEvent::SendEnded { record: record.clone(), outcome, partition, offset };
+        let result = match self {
+            Committed => TransactionResult::Commit,
+            Aborted => TransactionResult::Abort,
+            _ => return [vec![sent.into()], vec![ended.into()]],
+        };
+        let id: Arc<str> = "billing".into();
+        let initialised = ProgramEvent::TransactionsInitialised {
+            transactional_id: id.clone(),
+            outcome: Outcome::Ok,
+        };
+        let ending = ProgramEvent::TransactionEnding { result: TransactionResult::Commit };
+        let decided = EventKind::Transaction {
+            transactional_id: id,
+            change: TransactionChange::Decided { result, reason: DecisionReason::Requested },
+        };
+        [
+            vec![initialised.into(), ProgramEvent::TransactionBegun.into(), sent.into()],
+            vec![ended.into(), ending.into(), decided],
+        ]
+    }
+}
+
+/// Runs these steps, whose sends have these fates, until a milestone at which a total may be wrong. Returns the findings and the questions,
+/// and the number of milestones that were reached.
+fn trial(lines: &str, program: Program, steps: &str, fates: &[Fate]) -> (String, usize) {
+    let plan = plan(&format!("[contract.billing]\n{lines}"));
+    let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+    let mut plan = Plan::clone(&plan);
+    plan.run.paced = true;
+    let plan = Arc::new(plan);
+    let (mut attribution, mut sends) = (apply(&plan, Some(&spec), "").0, Sends::default());
+    let (mut run, mut fates) = (history(&plan, ""), fates.iter().copied());
+    let (mut log, mut overtaken, mut milestones) = (Vec::new(), None, 0);
+    for event in history(&plan, steps).events {
+        let (mut around, mut client) = <([Vec<EventKind>; 2], NodeName)>::default();
+        match &event.kind {
+            EventKind::Program(ProgramEvent::SendEnded { .. }) => continue,
+            EventKind::Program(ProgramEvent::Output(output)) => {
+                let (record, fate) =
+                    (output.record.clone().unwrap(), fates.next().unwrap_or(Stored));
+                around = fate.events(&record, log.len());
+                // Each send has a producer of its own, so that only some are transactional.
+                client = format!("{}+{}", output.by, record.number).as_str().into();
+                log.extend(vec![record.clone(); fate.copies()].into_iter().chain(overtaken));
+                overtaken = (fate == Overtaken).then_some(record);
+            }
+            EventKind::Trial(TrialEvent::Milestone { name }) => {
+                let bounds = sends.bounds();
+                let mut all = bounds.iter().flat_map(|logs| attribution.deviations(logs));
+                if all.any(|how| *name == EventName::Quiescent || how != Deviation::Excess) {
+                    break;
+                }
+                milestones += 1;
+            }
+            _ => {}
+        }
+        let [before, after] =
+            around.map(|all| Vec::from_iter(all.into_iter().map(|kind| (client.clone(), kind))));
+        for (node, kind) in before.into_iter().chain([(event.node, event.kind)]).chain(after) {
+            run.append(node, None, kind);
+            let event = run.events.last().unwrap();
+            sends.observe(event);
+            Observation::of(event, &plan).inspect(|observed| _ = attribution.apply(observed));
+        }
+    }
+    let partition = &TopicPartition::new("bills", 0);
+    let copies = |record: &RecordId| {
+        let own = (0..).zip(&log).filter(|(_, stored)| *stored == record);
+        own.map(|(offset, _)| (partition, Offset(offset))).collect()
+    };
+    let logs = Logs { required: None, ..Logs::new(&run, copies, std::iter::empty()) };
+    let found = attribution.finish(&logs).into_iter().filter_map(|derived| match derived.event {
+        ProgramEvent::Deviated { how, .. } => Some(format!("{how:?}")),
+        ProgramEvent::Asked(question) => Some(question.answer.clone()),
+        _ => None,
+    });
+    (Vec::from_iter(found).join(", "), milestones)
+}
+
+fn with_fates(lines: &str, program: Program, steps: &str, fates: &[Fate]) -> String {
+    trial(lines, program, steps, fates).0
+}
+
+const TICK: Program = |_, _| "topic~ticks event=sale".into();
+const SUM: Program = |_, now| format!("topic~sums/0 key=all value.sum={}", now % 100 + 1);
+const TOGGLE: Program = |_, now| format!("topic~doors/0 key=all value.open={}", now % 2 == 0);
+
+fn sends() -> impl Strategy<Value = Vec<Fate>> {
+    let all = &[Stored, Repeated, Unconfirmed, Committed, Failed, TimedOut, Aborted, Lost][..];
+    prop::collection::vec(select(all), 1..3)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(128))]
+
+    /// Each record has a round of its own. A program may repeat a send, and may ignore that one has failed.
+    #[test]
+    fn no_round_makes_up_for_what_a_count_lacks_in_another(
+        rounds in prop::collection::vec(sends(), ALL.len()),
+    ) {
+        let steps = rounds.iter().zip(ALL).map(|(sends, record)| {
+            format!("fault; {record}; {} calm;", format!("{};", TICK(0, 0)).repeat(sends.len()))
+        });
+        let (verdict, ended) = trial("", TICK, &String::from_iter(steps), &rounds.concat());
+        let copies = |sends: &Vec<Fate>| sends.iter().map(|fate| fate.copies()).sum::<usize>();
+        let run = &rounds[..rounds.len().min(ended + 1)];
+        if run.iter().any(|sends| copies(sends) == 0) {
+            prop_assert!(!passes(&verdict), "{}", verdict);
+        } else if run.iter().any(|sends| copies(sends) > 1) {
+            prop_assert_ne!(&verdict, "");
+        }
+        if run.iter().all(|sends| copies(sends) > 0) && !run.concat().contains(&Lost) {
+            prop_assert!(passes(&verdict), "{}", verdict);
+        }
+    }
+
+    /// Each record is followed by a milestone, or at once by the next.
+    #[test]
+    fn no_later_value_hides_one_that_never_got_into_the_log(
+        is_sum in any::<bool>(),
+        records in prop::collection::vec((sends(), select(&["", "wait;", "calm; fault;"][..])), ALL.len()),
+    ) {
+        let program = if is_sum { SUM } else { TOGGLE };
+        let steps = records.iter().zip(ALL).map(|((sends, end), record)| {
+            format!("{record}; {} {end}", format!("{};", program(0, *record)).repeat(sends.len()))
+        });
+        let fates = Vec::from_iter(records.iter().flat_map(|(sends, _)| sends.clone()));
+        let (verdict, ended) = trial("", program, &format!("fault; {}", String::from_iter(steps)), &fates);
+        let mut milestones = records.iter().enumerate().filter(|(_, (_, end))| !end.is_empty());
+        let run = &records[..milestones.nth(ended).map_or(records.len(), |(at, _)| at + 1)];
+        let is_stored = |at: &usize| run[*at].0.iter().any(|fate| fate.copies() > 0);
+        // A value that a later record sets again matters only while it is the last.
+        let matters = |at: usize| is_sum || !run[at].1.is_empty() || at + 1 == run.len();
+        let is_wrong = |at: usize| {
+            let last = (0..=at).rfind(is_stored);
+            last.is_none_or(|last| program(0, last as u64) != program(0, at as u64))
+        };
+        if (0..run.len()).any(|at| matters(at) && is_wrong(at)) {
+            prop_assert_ne!(verdict, "");
+        } else if (0..run.len()).all(|at| is_stored(&at)) && !fates.contains(&Lost) {
+            prop_assert_eq!(verdict, "");
+        }
+    }
+
+    #[test]
+    fn a_trial_goes_on_after_a_failed_or_aborted_send_that_is_repeated(
+        program in select(&[TICK, SUM][..]),
+        rounds in prop::collection::vec(
+            (prop::collection::vec(select(&[Failed, Aborted][..]), 0..3), select(&[Stored, Committed][..])),
+            ALL.len(),
+        ),
+    ) {
+        let steps = rounds.iter().zip(ALL).map(|((failures, _), record)| {
+            let attempt = format!("{record}; {};", program(0, *record));
+            format!("fault; {} wait; calm;", attempt.repeat(failures.len() + 1))
+        });
+        let fates = rounds.iter().flat_map(|(failures, last)| failures.iter().chain([last]).copied());
+        let result = trial("", program, &String::from_iter(steps), &Vec::from_iter(fates));
+        prop_assert_eq!(result, (String::new(), 2 * ALL.len()));
+    }
+}
+
+#[test]
+fn a_record_that_is_not_in_the_log_once_is_a_question_only_if_a_total_may_hide_that() {
+    let [ticks, sums] = [TICK, SUM].map(|program| steps(program, ALL, 400));
+    let again = format!("fault; {ticks} 3; {}", TICK(0, 0));
+    let short = format!("fault; {} 3", steps(TICK, &ALL[..3], 400));
+    let zombie = format!("fault; 1; @2; {sums} @1; {}; calm; 3", SUM(1, 1));
+    let batch = format!("fault; 0; 1; {}", format!("{}; {};", SUM(0, 0), SUM(1, 1)).repeat(2));
+    // The member crashes, and its successor has counted both records.
+    let skipped = format!("fault; 0; {}; 0; 1; {}", SUM(0, 0), SUM(1, 1));
+    for (program, steps, fates, is_asked) in [
+        (TICK, again.clone(), &[Lost][..], true),
+        (TICK, again, &[Failed], false),
+        (TICK, short, &[Repeated], true),
+        (SUM, format!("fault; {sums}"), &[Lost], true),
+        (SUM, format!("fault; {sums}"), &[TimedOut], true),
+        (SUM, format!("fault; {sums}"), &[Aborted], true),
+        (SUM, format!("fault; {sums}"), &[Overtaken], true),
+        (TOGGLE, format!("fault; {}", steps(TOGGLE, ALL, 400)), &[Stored, Lost], true),
+        (SUM, batch, &[Aborted, Aborted], false),
+        (SUM, zombie, &[Stored, Stored, Stored, Stored, Aborted], false),
+        (SUM, skipped.clone(), &[TimedOut], false),
+        (SUM, skipped, &[Lost], true),
+        // These are findings.
+        (TICK, format!("fault; {ticks}"), &[Lost], false),
+        (SUM, format!("fault; {sums}"), &[Stored, Stored, Lost, Lost], false),
+    ] {
+        let verdict = with_fates("", program, &steps, fates);
+        assert_eq!(verdict.contains("lost, repeated"), is_asked, "{steps} {fates:?}: {verdict}");
+        assert!(!is_asked || passes(&with_fates(&verdict, program, &steps, fates)), "{verdict}");
+    }
+}
+
+#[test]
+fn a_failed_send_ends_the_trial_before_fresh_input_overwrites_its_value() {
+    let steps = format!("fault; 0; {}; 1; {}; wait; 2; {}", SUM(0, 0), SUM(1, 1), SUM(2, 2));
+    for fate in [Failed, TimedOut, Aborted] {
+        assert_eq!(trial("", SUM, &steps, &[Stored, fate]), ("Shortfall".into(), 0));
+    }
+}
+
+#[test]
+fn the_records_of_a_key_have_the_order_of_the_log() {
+    let verdict = |program, fates| {
+        with_fates("", program, &format!("fault; {}", steps(program, ALL, 400)), fates)
+    };
+    assert_eq!(verdict(SUM, &[Stored, Stored, Repeated]), "");
+    assert_eq!(verdict(SUM, &[Stored, Stored, Overtaken]), "Stale, Shortfall");
+    // Each record has a key of its own, which gets two values.
+    let states: Program = |record, _| {
+        ["new", "paid"]
+            .map(|state| write("topic~bills/#", &format!("{RIGHT} state={state}"), record))
+            .concat()
+    };
+    assert_eq!(verdict(states, &[Stored, Overtaken]), "");
+    assert!(!passes(&verdict(states, &[Overtaken])));
+    let events: Program = |record, _| {
+        ["new", "paid"]
+            .map(|state| write("topic~bills", &format!("key=order-# state={state}"), record))
+            .concat()
+    };
+    assert_eq!(verdict(events, &[Stored, Overtaken]), "");
+    assert!(verdict(events, &[Overtaken]).contains("order of writes"));
+}
