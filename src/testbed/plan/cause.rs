@@ -310,7 +310,7 @@ causes! {
     /// An aggregate, an entry of a keyed store or the number of some outputs differs from the serial run.
     TotalDiffers => "Commit only after the write has succeeded, and store an id or the offset with it so that a repetition changes nothing.";
     /// An older record overwrote the value of a newer one.
-    StaleValue => "Store the offset or a version with the value, and write only if it is newer.";
+    StaleValue => "Store the offset or a version with the value, so that the store or the readers of the topic keep only the newest.";
     /// The outputs of one key went to several partitions.
     KeyNotKept => "If their order matters, send each output with the key of its input.";
     /// A request failed, and has caused some of its outputs but not the others.
