@@ -26,7 +26,7 @@ pub enum CommitKind {
 #[serde(tag = "event", rename_all = "kebab-case")]
 #[allow(missing_docs)]
 pub enum ClientEvent {
-    /// The producer retried a batch after an error response or no response.
+    /// The producer retried a batch after an error response or no response. `base_sequence` is -1 without idempotence.
     BatchRetried { partition: TopicPartition, base_sequence: i32, attempt: u32, error: Failure },
     /// The consumer received its assignment. With KIP-848 and in share groups, `generation` is the member epoch.
     Joined { generation: i32, partitions: Vec<TopicPartition> },

@@ -8,8 +8,8 @@ use std::{
 };
 
 use retrial_history::{
-    Event, EventId, EventKind, History, MachineEvent, NodeName, Outcome, ProgramEvent, RecordId,
-    TransactionChange, TransactionResult,
+    ClientEvent, Event, EventId, EventKind, History, MachineEvent, NodeName, Outcome, ProgramEvent,
+    RecordId, TransactionChange, TransactionResult,
 };
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
@@ -79,6 +79,8 @@ struct Send {
     /// That of its output.
     event: EventId,
     success: Success,
+    /// How often it may have been transmitted without a sequence number, and so be stored.
+    transmissions: usize,
     /// From its acknowledgement.
     place: Option<(TopicPartition, Offset)>,
     /// An index into [`Sends::transactions`].
@@ -105,7 +107,7 @@ pub struct Sends {
 }
 
 impl Sends {
-    /// Folds the next event of the history. Returns true if [`Self::bounds`] may have changed.
+    /// Folds the next event of the history. Returns true if what is known may have changed.
     pub fn observe(&mut self, event: &Event) -> bool {
         let open = || self.producers.get(&event.node)?.1;
         match &event.kind {
@@ -113,7 +115,13 @@ impl Sends {
             EventKind::Program(ProgramEvent::Output(output)) => {
                 let Some(record) = output.record.clone() else { return false };
                 let (event, transaction) = (event.id, self.sending.take());
-                let send = Send { event, success: Success::Maybe, place: None, transaction };
+                let send = Send {
+                    event,
+                    success: Success::Maybe,
+                    transmissions: 1,
+                    place: None,
+                    transaction,
+                };
                 self.records.insert(record, send);
                 return true;
             }
@@ -125,6 +133,14 @@ impl Sends {
                     Outcome::Unknown { .. } => {}
                 }
                 send.place = partition.clone().zip(Some(*offset).filter(|offset| offset.0 >= 0));
+                return true;
+            }
+            // The event does not name the records of the batch.
+            EventKind::Client(ClientEvent::BatchRetried { base_sequence: ..0, .. }) => {
+                for (record, send) in &mut self.records {
+                    let is_open = record.producer == event.node && send.success == Success::Maybe;
+                    send.transmissions += usize::from(is_open);
+                }
                 return true;
             }
             // A program that has crashed before the acknowledgement may find its record in the log, and not send it again.
@@ -184,13 +200,17 @@ impl Sends {
         send.success.min(of_commit.unwrap_or(Success::Yes))
     }
 
-    /// Returns the logs without the records whose outcome is unknown and, if there are any, with them. Neither shows a record that Kafka
-    /// has lost after its acknowledgement, or the earlier copies of a retried one.
-    pub fn bounds(&self) -> Vec<Logs> {
-        let mut bounds = Vec::from([Success::Yes, Success::Maybe].map(|least| {
+    /// Returns the logs with the fewest copies of each record and, if they differ, with the most. Neither shows a record that Kafka has
+    /// lost after its acknowledgement, or a transmission that has arrived after a later record.
+    pub(crate) fn bounds(&self) -> Vec<Logs> {
+        let mut bounds = Vec::from([false, true].map(|is_upper| {
             self.logs(|_, send| {
-                let place = send.place.as_ref().map(|(partition, offset)| (partition, *offset));
-                if self.success(send) >= least { (1, place) } else { (0, None) }
+                let copies = match (self.success(send), is_upper) {
+                    (Success::Yes, false) => 1,
+                    (Success::Yes | Success::Maybe, true) => send.transmissions,
+                    _ => return (0, None),
+                };
+                (copies, send.place.as_ref().map(|(partition, offset)| (partition, *offset)))
             })
         }));
         bounds.dedup();

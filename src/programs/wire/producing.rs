@@ -95,7 +95,7 @@ impl Wire {
             if count > 1 && retried.is_none() {
                 let retry = ClientEvent::BatchRetried {
                     partition: partition.clone(),
-                    base_sequence: header.base_sequence.0,
+                    base_sequence: session.map_or(-1, |_| header.base_sequence.0),
                     attempt: count,
                     error: last_error(attempt.failed.as_ref()),
                 };

@@ -198,7 +198,7 @@ impl Question {
     /// Returns the question about a total that a lost, repeated or reordered record may have balanced.
     pub fn of_lost_record(of: &str, output: Arc<str>, what: &str) -> Question {
         let why = format!(
-            "{what}. A producer avoids this with acks=all and idempotence, if it repeats each send that fails"
+            "{what}. It does not matter if the producer has acks=all and idempotence, and the program sends a value after each failure without waiting for further input"
         );
         let question = Question::untested(of, Untested::LostRecords(&output), &why);
         Question { outputs: vec![output], ..question }

@@ -184,6 +184,7 @@ impl Subject {
         for work in reading.diverted {
             let to = output.destination.clone();
             self.ledger.inputs[work].diverted_to.get_or_insert_with(|| to.clone());
+            self.ledger.inputs[work].diverted_at = Some(event);
             self.emit_about(self.in_hand(work, &output.by), event, |of| ProgramEvent::Diverted {
                 of,
                 to,

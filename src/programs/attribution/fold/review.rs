@@ -60,15 +60,16 @@ impl Subject {
         all.collect()
     }
 
-    /// Returns an output whose totals are in question, or have several right values.
+    /// Returns an output whose totals differ, are in question, or have several right values.
     pub(super) fn inexact_total(&self, logs: &Logs, sent: &Sent) -> Option<Arc<str>> {
         let judge = &self.judge();
         let ambiguous = self.spec.of_work().find(|destination| {
             !Totals { judge, name: &self.name, destination, logs, sent }.has_one_right_value()
         });
         let mut findings = self.totals(logs, sent, false).into_iter();
-        let asked = findings.find_map(|(destination, own)| own.unless.and(Some(destination)));
-        Some(ambiguous.or(asked)?.name.clone())
+        let differing =
+            findings.find_map(|(destination, own)| own.deviation.and(Some(destination)));
+        Some(ambiguous.or(differing)?.name.clone())
     }
 
     /// Returns what is missing so far, although no checker waits for it.

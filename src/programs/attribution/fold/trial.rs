@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     judge::{declared::Declared, ledger::Origin, spec::Spec, totals::Excuse},
-    logs::Logs,
+    logs::{Logs, Sends},
     propose::PlantedIds,
     recording::{Fact, Observation},
 };
@@ -165,19 +165,28 @@ impl Attribution {
         self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }
 
-    /// Returns how the required numbers and final values differ from the serial runs so far.
-    pub fn deviations(&self, logs: &Logs) -> Vec<Deviation> {
-        let findings =
-            self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
-        // A total below its bound may only be late.
-        let awaited = findings.filter(|(_, own)| matches!(own.unless, None | Some(Excuse::Limit)));
-        awaited.filter_map(|(_, finding)| finding.deviation).collect()
+    /// Returns how the required numbers and final values differ from the serial runs so far. What may be missing counts as missing, so
+    /// that the trial waits for it. What may be too much is only [inexact](Self::inexact_total).
+    pub fn deviations(&self, sends: &Sends) -> Vec<Deviation> {
+        let mut all = Vec::new();
+        for (bound, logs) in sends.bounds().iter().enumerate() {
+            let findings =
+                self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
+            // A total below its bound may only be late.
+            let awaited =
+                findings.filter(|(_, own)| matches!(own.unless, None | Some(Excuse::Limit)));
+            let deviations = awaited.filter_map(|(_, finding)| finding.deviation);
+            all.extend(deviations.filter(|how| bound == 0 || *how != Deviation::Excess));
+        }
+        all
     }
 
-    /// Returns an output whose totals could hide the damage of a further fault. That may cancel a difference that is only a question,
-    /// or lead from one right value to another, as when a loss looks like the missing share of a dead letter.
-    pub fn inexact_total(&self, logs: &Logs) -> Option<Arc<str>> {
-        self.subjects.iter().find_map(|subject| subject.inexact_total(logs, &self.topics))
+    /// Returns an output whose totals could hide the damage of a further fault. That may cancel a difference that is only a question or
+    /// only possible, or lead from one right value to another, as when a loss looks like the missing share of a dead letter.
+    pub fn inexact_total(&self, sends: &Sends) -> Option<Arc<str>> {
+        sends.bounds().iter().find_map(|logs| {
+            self.subjects.iter().find_map(|subject| subject.inexact_total(logs, &self.topics))
+        })
     }
 
     /// True if unusual records may have added to a total, so that [`Self::deviations`] may miss a shortfall.
@@ -189,7 +198,8 @@ impl Attribution {
     }
 
     /// Returns what is missing so far, although no checker waits for it.
-    pub fn awaited(&self, logs: &Logs) -> Option<Awaited> {
+    pub fn awaited(&self, sends: &Sends) -> Option<Awaited> {
+        let logs = &sends.bounds()[0];
         self.subjects.iter().filter_map(|subject| subject.awaited(logs)).max()
     }
 

@@ -70,6 +70,8 @@ pub(crate) struct Input {
     pub counts: BTreeMap<usize, usize>,
     /// The first destination to which it was diverted.
     pub diverted_to: Option<Arc<str>>,
+    /// The last write that has diverted it.
+    pub diverted_at: Option<EventId>,
 }
 
 /// The first rejection of an input's output that asks for no retry.
@@ -389,6 +391,7 @@ impl Ledger {
                 receipts: Vec::new(),
                 counts,
                 diverted_to: None,
+                diverted_at: None,
             });
         }
         work

@@ -1,7 +1,7 @@
 //! Asks about a total or a final value that may only look right, because Kafka has lost, repeated or reordered a record.
 //!
 //! A trial goes on only if its totals are right within the bounds of [`Sends`](crate::Sends). Those do not show that Kafka has lost an
-//! acknowledged record, or has stored a further copy of one. A program does not send such a record again, so that is made up for only
+//! acknowledged record, or has stored a late copy of one. A program does not send such a record again, so that is made up for only
 //! by chance, in whatever round: by a duplicate in a count, or by the next value of an entry. The same goes for a failed send that a
 //! program ignores.
 
@@ -11,7 +11,7 @@ use retrial_history::{Deviation, EventId};
 use retrial_plan::Untested;
 
 use crate::judge::{
-    ledger::{Input, Ledger, Receipt, Write},
+    ledger::{Input, Ledger, Write},
     template::Fields,
     totals::{Count, Excuse, Finding, Totals},
 };
@@ -72,7 +72,7 @@ fn lost_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
             let is_resent = later.iter().any(|other| {
                 ledger.round_of(other.event) == ledger.round_of(write.event) && repeats(other)
             });
-            let is_dropped = || !is_resent && !destination.is_merged && is_ignored(ledger, write);
+            let is_dropped = || !is_resent && !destination.is_merged && is_ignored(totals, write);
             // Otherwise the comparison shows the loss.
             let is_hidden = !later.is_empty() || ends_right;
             is_hidden
@@ -82,17 +82,24 @@ fn lost_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
     })
 }
 
-/// True if no record for which a failed or aborted write may have been made was delivered again in its round, or diverted.
-fn is_ignored(ledger: &Ledger, write: &Write) -> bool {
-    let is_in_round =
-        |receipt: &Receipt| ledger.round_of(receipt.event) == ledger.round_of(write.event);
-    let is_own =
-        |receipt: &Receipt| receipt.machine == write.output.by && receipt.event < write.event;
+/// True if a member has gone on after a failed or aborted write: none of the records that it had was delivered again in that round, or
+/// diverted. A zombie's records are delivered again before its write, so all since its last write that has succeeded counts.
+fn is_ignored(totals: &Totals<'_>, write: &Write) -> bool {
+    let (ledger, by) = (totals.judge.ledger, &write.output.by);
+    let succeeded = ledger.writes_to(&totals.destination.name).filter(|other| {
+        other.event < write.event && other.output.by == *by && other.copies(totals.logs) > 0
+    });
+    let last = succeeded.last().map(|other| other.event);
+    let is_since =
+        |event| last < Some(event) && ledger.round_of(event) == ledger.round_of(write.event);
     let are_handled = Vec::from_iter(ledger.inputs.iter().filter_map(|input| {
-        let own =
-            input.receipts.iter().rposition(|receipt| is_own(receipt) && is_in_round(receipt))?;
-        Some(input.diverted_to.is_some() || input.receipts.get(own + 1).is_some_and(is_in_round))
+        let mut receipts = input.receipts.iter();
+        receipts.rfind(|own| own.machine == *by && own.event < write.event).map(|own| {
+            let events = input.receipts.iter().map(|other| other.event).chain(input.diverted_at);
+            events.filter(|event| *event > own.event).any(is_since)
+        })
     }));
+    // A request has no receipts, and fails with its write.
     !are_handled.is_empty() && !are_handled.contains(&true)
 }
 

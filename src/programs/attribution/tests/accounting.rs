@@ -456,8 +456,9 @@ fn a_round_follows_only_if_a_total_would_show_its_loss_or_duplicate() {
         for (end, sum) in ends.iter().flat_map(|end| [75, 100, 125].map(|sum| (end, sum))) {
             let round = format!("3; fault; {end} {}", total(sum));
             let trial = apply(&plan, Some(&spec), &(steps(program, &ALL[..3], 400) + &round)).0;
-            let logs = &Logs::default();
-            let goes_on = trial.deviations(logs).is_empty() && trial.inexact_total(logs).is_none();
+            let sends = &Sends::default();
+            let goes_on =
+                trial.deviations(sends).is_empty() && trial.inexact_total(sends).is_none();
             assert!(goes_on || (end, sum) != (&usual, 100), "{lines}: {round}");
             assert!(goes_on || (end, sum) != (&ends[1], 100) || lines.contains("waive"), "{round}");
             for (next, how) in [(sum - 25, "Shortfall"), (sum + 25, "Excess")] {
@@ -517,6 +518,7 @@ fn a_right_total_proves_nothing_if_an_unusual_record_may_have_added_to_it() {
         ALL,
         "4 unusual value.sku=null; table/7 id=3; table/7 id=order-4"
     ));
+    assert!(!is_asked("", latest, &ALL[..3], &format!("4 null; 3; {}", latest(3, 0))));
     // The key of an unusual record may begin with that of another.
     assert!(!is_asked(
         "",

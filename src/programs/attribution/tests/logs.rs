@@ -1,20 +1,24 @@
 //! Totals and final values in a topic, when a send is not in the log exactly once.
 
 use proptest::{prelude::*, sample::select};
-use retrial_history::{DecisionReason, EventKind, NodeName, TransactionChange, TransactionResult};
+use retrial_history::{
+    ClientEvent, DecisionReason, EventKind, NodeName, TransactionChange, TransactionResult,
+};
 
 use super::{
     accounting::{ALL, RIGHT, passes, write},
     *,
 };
-use crate::Sends;
 use Fate::*;
 
 /// What becomes of a record that a program sends.
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Fate {
     Stored,
+    /// The client retries it, and both transmissions are stored.
     Repeated,
+    /// Only the second is.
+    Retried,
     /// A further copy follows the next record.
     Overtaken,
     /// It is stored, and the program gets no response.
@@ -34,7 +38,7 @@ enum Fate {
 impl Fate {
     fn copies(self) -> usize {
         match self {
-            Stored | Overtaken | Unconfirmed | Committed => 1,
+            Stored | Retried | Overtaken | Unconfirmed | Committed => 1,
             Repeated => 2,
             Failed | TimedOut | Aborted | Lost => 0,
         }
@@ -54,6 +58,15 @@ impl Fate {
         let result = match self {
             Committed => TransactionResult::Commit,
             Aborted => TransactionResult::Abort,
+            Repeated | Retried => {
+                let retried = ClientEvent::BatchRetried {
+                    partition: TopicPartition::new("bills", 0),
+                    base_sequence: -1,
+                    attempt: 2,
+                    error: "TimeoutException".into(),
+                };
+                return [vec![sent.into()], vec![retried.into(), ended.into()]];
+            }
             _ => return [vec![sent.into()], vec![ended.into()]],
         };
         let id: Arc<str> = "billing".into();
@@ -92,15 +105,19 @@ fn trial(lines: &str, program: Program, steps: &str, fates: &[Fate]) -> (String,
                 let (record, fate) =
                     (output.record.clone().unwrap(), fates.next().unwrap_or(Stored));
                 around = fate.events(&record, log.len());
-                // Each send has a producer of its own, so that only some are transactional.
-                client = format!("{}+{}", output.by, record.number).as_str().into();
+                let is_transactional = matches!(fate, Committed | Aborted);
+                client =
+                    if is_transactional { "billing+1".into() } else { record.producer.clone() };
                 log.extend(vec![record.clone(); fate.copies()].into_iter().chain(overtaken));
                 overtaken = (fate == Overtaken).then_some(record);
             }
             EventKind::Trial(TrialEvent::Milestone { name }) => {
-                let bounds = sends.bounds();
-                let mut all = bounds.iter().flat_map(|logs| attribution.deviations(logs));
-                if all.any(|how| *name == EventName::Quiescent || how != Deviation::Excess) {
+                let deviations = attribution.deviations(&sends);
+                let is_inexact =
+                    !deviations.is_empty() || attribution.inexact_total(&sends).is_some();
+                if deviations.iter().any(|how| *how != Deviation::Excess)
+                    || (*name == EventName::Quiescent && is_inexact)
+                {
                     break;
                 }
                 milestones += 1;
@@ -139,7 +156,8 @@ const SUM: Program = |_, now| format!("topic~sums/0 key=all value.sum={}", now %
 const TOGGLE: Program = |_, now| format!("topic~doors/0 key=all value.open={}", now % 2 == 0);
 
 fn sends() -> impl Strategy<Value = Vec<Fate>> {
-    let all = &[Stored, Repeated, Unconfirmed, Committed, Failed, TimedOut, Aborted, Lost][..];
+    let all =
+        &[Stored, Repeated, Retried, Unconfirmed, Committed, Failed, TimedOut, Aborted, Lost][..];
     prop::collection::vec(select(all), 1..3)
 }
 
@@ -157,6 +175,8 @@ proptest! {
         let (verdict, ended) = trial("", TICK, &String::from_iter(steps), &rounds.concat());
         let copies = |sends: &Vec<Fate>| sends.iter().map(|fate| fate.copies()).sum::<usize>();
         let run = &rounds[..rounds.len().min(ended + 1)];
+        // So a duplicate is blamed on its own round.
+        prop_assert!(rounds[..ended].iter().all(|sends| copies(sends) < 2));
         if run.iter().any(|sends| copies(sends) == 0) {
             prop_assert!(!passes(&verdict), "{}", verdict);
         } else if run.iter().any(|sends| copies(sends) > 1) {
@@ -219,6 +239,8 @@ fn a_record_that_is_not_in_the_log_once_is_a_question_only_if_a_total_may_hide_t
     let again = format!("fault; {ticks} 3; {}", TICK(0, 0));
     let short = format!("fault; {} 3", steps(TICK, &ALL[..3], 400));
     let zombie = format!("fault; 1; @2; {sums} @1; {}; calm; 3", SUM(1, 1));
+    // It then rejoins, and ignores a failure.
+    let returned = format!("fault; 0; @2; 0; {}; @1; {}", SUM(0, 0), &sums["0;".len()..]);
     let batch = format!("fault; 0; 1; {}", format!("{}; {};", SUM(0, 0), SUM(1, 1)).repeat(2));
     // The member crashes, and its successor has counted both records.
     let skipped = format!("fault; 0; {}; 0; 1; {}", SUM(0, 0), SUM(1, 1));
@@ -232,6 +254,7 @@ fn a_record_that_is_not_in_the_log_once_is_a_question_only_if_a_total_may_hide_t
         (SUM, format!("fault; {sums}"), &[Overtaken], true),
         (TOGGLE, format!("fault; {}", steps(TOGGLE, ALL, 400)), &[Stored, Lost], true),
         (SUM, batch, &[Aborted, Aborted], false),
+        (SUM, returned, &[Stored, Stored, TimedOut], true),
         (SUM, zombie, &[Stored, Stored, Stored, Stored, Aborted], false),
         (SUM, skipped.clone(), &[TimedOut], false),
         (SUM, skipped, &[Lost], true),

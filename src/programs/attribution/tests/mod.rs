@@ -20,7 +20,7 @@ use retrial_scenario::{Scenario, contracts};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::{
-    Attribution, Derived, FurtherRuns, Logs, Observation, PlantedIds, Proposal, Recording,
+    Attribution, Derived, FurtherRuns, Logs, Observation, PlantedIds, Proposal, Recording, Sends,
     SerialRun, Spec, judge::ids::Ids, propose,
 };
 
@@ -84,6 +84,7 @@ fn history(plan: &Plan, steps: &str) -> History {
                 ("keyless", Irregularity::MissingKey),
                 ("tombstone", Irregularity::Tombstone),
                 ("unusual", Irregularity::Unusual),
+                ("null", Irregularity::Unusual),
             ];
             let (rest, fields) = rest.split_once(' ').unwrap_or((rest, ""));
             if let Some((_, with)) = defect.into_iter().find(|(name, _)| *name == rest) {
@@ -162,6 +163,7 @@ fn record_content(number: u64, kind: &str, fields: &str) -> Content {
     match kind {
         "malformed" => content(&format!("{key} value.id=malformed")),
         "tombstone" => content(&key),
+        "null" => content(&format!("{key} value.sku=null")),
         "unusual" => content(&format!("{key} {ids} {fields}")),
         "varied" => content(&format!("key=key-{} {ids} {fields}", number % 2)),
         "keyless" => content(&format!("{ids} value.sku=lamp")),

@@ -43,16 +43,12 @@ impl Attributor {
 
     /// Returns how the totals may differ from the serial runs. `changed` is the time of the last input or output.
     pub fn deviations(&self, changed: Instant) -> Vec<Deviation> {
-        cached(&self.last, changed, || {
-            let (attribution, bounds) = (self.attribution.lock(), self.sends.lock().bounds());
-            bounds.iter().flat_map(|logs| attribution.deviations(logs)).collect()
-        })
+        cached(&self.last, changed, || self.attribution.lock().deviations(&self.sends.lock()))
     }
 
     /// See [`Attribution::inexact_total`].
     pub fn inexact_total(&self) -> Option<Arc<str>> {
-        let (attribution, bounds) = (self.attribution.lock(), self.sends.lock().bounds());
-        bounds.iter().find_map(|logs| attribution.inexact_total(logs))
+        self.attribution.lock().inexact_total(&self.sends.lock())
     }
 
     /// See [`Attribution::has_obscured_totals`].
@@ -62,10 +58,7 @@ impl Attributor {
 
     /// Returns what is missing so far, although no checker waits for it.
     pub fn awaited(&self, changed: Instant) -> Option<Awaited> {
-        cached(&self.awaited, changed, || {
-            let (attribution, bounds) = (self.attribution.lock(), self.sends.lock().bounds());
-            bounds.iter().filter_map(|logs| attribution.awaited(logs)).max()
-        })
+        cached(&self.awaited, changed, || self.attribution.lock().awaited(&self.sends.lock()))
     }
 
     /// Adds what can be derived only from the finished history.
