@@ -15,7 +15,7 @@ use crate::judge::{
     Judge,
     alternatives::{has_subtree, quotes},
     ids::InputIndex,
-    items::Item,
+    items::{Item, payload},
     ledger::{Input, Write},
     spec::Destination,
     template::{Known, differences, has_placeholder, instantiate, is_null, read, read_value},
@@ -53,6 +53,11 @@ impl Judge<'_> {
             Some(Irregularity::Tombstone) => destination
                 .is_some_and(|own| self.items(write).iter().any(|item| is_empty_copy(own, item))),
             Some(Irregularity::MissingKey) => self.has_copy(write, work) || is_usual(work),
+            // A copy may leave out null leaves, so any write would be one of a value that has no others.
+            Some(_) if payload(&ledger.inputs[work].content).all(|leaf| is_null(&leaf.value)) => {
+                let mut fields = content.fields.iter().filter(|field| !field.is_incidental);
+                fields.any(|field| is_null(&field.value))
+            }
             Some(_) => self.has_copy(write, work),
         });
         others
