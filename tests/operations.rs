@@ -284,7 +284,7 @@ fn a_later_duplicate_does_not_make_up_for_a_record_that_kafka_has_lost() {
     assert_has(&check("ticks", 1, flags), &["✗ billing loses work"]);
     let scenario = ("ticks.scenario.toml", include_str!("fixtures/programs/ticks.scenario.toml"));
     let report = Project::new(&[("main.py", PROGRAM), scenario]).run(1, scenario.0, "billing");
-    assert_has(&report, &["the effect of lost, repeated or reordered records on topic ticks"]);
+    assert_has(&report, &["the effect of delivery errors on topic ticks"]);
 }
 
 #[test]

@@ -403,7 +403,7 @@ impl std::fmt::Display for Untested<'_> {
             }
             Untested::Growth(output) => write!(f, "growth of {output} after unusual records"),
             Untested::LostRecords(output) => {
-                write!(f, "the effect of lost, repeated or reordered records on {output}")
+                write!(f, "the effect of delivery errors on {output}")
             }
             Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),

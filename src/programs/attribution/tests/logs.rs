@@ -263,7 +263,7 @@ fn a_record_that_is_not_in_the_log_once_is_a_question_only_if_a_total_may_hide_t
         (SUM, format!("fault; {sums}"), &[Stored, Stored, Lost, Lost], false),
     ] {
         let verdict = with_fates("", program, &steps, fates);
-        assert_eq!(verdict.contains("lost, repeated"), is_asked, "{steps} {fates:?}: {verdict}");
+        assert_eq!(verdict.contains("delivery errors"), is_asked, "{steps} {fates:?}: {verdict}");
         assert!(!is_asked || passes(&with_fates(&verdict, program, &steps, fates)), "{verdict}");
     }
 }
