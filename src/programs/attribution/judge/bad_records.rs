@@ -13,7 +13,7 @@ use retrial_plan::{CausedOutput, Irregularity, Occasion};
 
 use crate::judge::{
     Judge,
-    alternatives::{has_subtree, quotes},
+    alternatives::{has_subtree, locate, quotes},
     ids::InputIndex,
     items::{Item, payload},
     ledger::{Input, Write},
@@ -48,15 +48,19 @@ impl Judge<'_> {
             destination
                 .is_some_and(|own| self.items(write).into_iter().any(|item| is_usual(own, item)))
         };
+        let leaves = |work: InputIndex| payload(&ledger.inputs[work].content);
         others.retain(|&work| match ledger.defect(work).filter(|_| is_after(work)) {
             None => false,
             Some(Irregularity::Tombstone) => destination
                 .is_some_and(|own| self.items(write).iter().any(|item| is_empty_copy(own, item))),
             Some(Irregularity::MissingKey) => self.has_copy(write, work) || is_usual(work),
-            // A copy may leave out null leaves, so any write would be one of a value that has no others.
-            Some(_) if payload(&ledger.inputs[work].content).all(|leaf| is_null(&leaf.value)) => {
+            // A copy may leave out null leaves, so any write would be one of a value that has no others. It needs a null, or their names.
+            Some(_) if leaves(work).all(|leaf| is_null(&leaf.value)) => {
                 let mut fields = content.fields.iter().filter(|field| !field.is_incidental);
-                fields.any(|field| is_null(&field.value))
+                fields.any(|Field { value, .. }| {
+                    let mut names = leaves(work).filter_map(|leaf| leaf.name.rsplit('.').next());
+                    is_null(value) || names.all(|name| locate(value, name).is_some())
+                })
             }
             Some(_) => self.has_copy(write, work),
         });

@@ -531,6 +531,13 @@ fn a_right_total_proves_nothing_if_an_unusual_record_may_have_added_to_it() {
 }
 
 #[test]
+fn a_dead_letter_may_quote_a_record_of_nulls() {
+    let verdict = |text| judge_with(PERMITS_DLQ, CHARGE, ALL, &format!("4 null; dlq error={text}"));
+    assert_eq!(verdict(r#"invalid~{"sku":null}"#), "");
+    assert!(!passes(&verdict("invalid")));
+}
+
+#[test]
 fn a_retry_has_only_a_copy_of_its_record_unless_the_contract_says_otherwise() {
     let retry = "3; fault; topic~orders key=key-1 value.id=order-3 value.n=3 value.sku=lamp";
     let waiver = "waive.'further fields of retries' = 'they count attempts'";
