@@ -100,7 +100,7 @@ impl Tried {
         origin.round + 1 < self.attempt.rounds.len() && !self.attempt.is_isolated()
     }
 
-    /// True if Kafka has lost, repeated or reordered one of its records, and a total is in question because of that.
+    /// True if one of its records was lost, repeated or reordered, and a total is in question because of that.
     fn has_lost_record(&self) -> bool {
         self.questions.iter().any(|question| {
             let mut names = question.outputs.iter().map(|output| Untested::LostRecords(output));

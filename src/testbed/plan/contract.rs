@@ -341,7 +341,7 @@ pub enum Untested<'n> {
     OfBadRecords(&'n str),
     /// Whether a total in this output still grows with each record after unusual ones.
     Growth(&'n str),
-    /// Whether a total in this output only looks right, because Kafka has lost, repeated or reordered a record.
+    /// Whether a total in this output only looks right, because later work has made up for a lost, repeated or reordered record.
     LostRecords(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),

@@ -1,4 +1,4 @@
-//! Asks about a total or a final value that may only look right, because Kafka has lost, repeated or reordered a record.
+//! Asks about a total or a final value that may only look right, because a record is not in the log exactly once and in order.
 //!
 //! A trial goes on only if its totals are right within the bounds of [`Sends`](crate::Sends). Those do not show that Kafka has lost an
 //! acknowledged record, or has stored a late copy of one. A program does not send such a record again, so that is made up for only
@@ -25,7 +25,11 @@ pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
         return None;
     }
     let all = [
-        lost_write(totals).map(|own| (own.event, format!("{} is not in the log", sent(own)))),
+        lost_write(totals).map(|own| {
+            let how =
+                if own.is_lost(totals.logs) { "was lost" } else { "has failed or was aborted" };
+            (own.event, format!("{} {how}", sent(own)))
+        }),
         late_write(totals)
             .map(|own| (own.event, format!("{} is in the log after a newer value", sent(own)))),
         lost_input(totals).map(|own| (own.event, format!("Kafka has lost the input {own}"))),
@@ -69,10 +73,12 @@ fn lost_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
             let (earlier, later): (Vec<_>, Vec<_>) =
                 stored.iter().copied().partition(|other| other.event < write.event);
             // A program may repeat a whole batch of sends. A merged entry may skip values.
-            let is_resent = later.iter().any(|other| {
-                ledger.round_of(other.event) == ledger.round_of(write.event) && repeats(other)
-            });
-            let is_dropped = || !is_resent && !destination.is_merged && is_ignored(totals, write);
+            let round = ledger.round_of(write.event);
+            let is_resend =
+                |other: &&Write| ledger.round_of(other.event) == round && repeats(other);
+            let is_dropped = || {
+                !destination.is_merged && !later.iter().any(is_resend) && is_ignored(totals, write)
+            };
             // Otherwise the comparison shows the loss.
             let is_hidden = !later.is_empty() || ends_right;
             is_hidden
@@ -83,7 +89,7 @@ fn lost_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
 }
 
 /// True if a member has gone on after a failed or aborted write: none of the records that it had was delivered again in that round, or
-/// diverted. A zombie's records are delivered again before its write, so all since its last write that has succeeded counts.
+/// diverted. A zombie's records are delivered again before its write, so this begins at its last write that has succeeded.
 fn is_ignored(totals: &Totals<'_>, write: &Write) -> bool {
     let (ledger, by) = (totals.judge.ledger, &write.output.by);
     let succeeded = ledger.writes_to(&totals.destination.name).filter(|other| {

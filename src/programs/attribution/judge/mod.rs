@@ -31,7 +31,7 @@
 //! | `times` | checks that a time has its distance from the clock |
 //! | `kept` | checks that an entry keeps the time or the id that it has got first |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
-//! | `unusual`, `lost` | what is known of those after unusual records, and after Kafka has lost, repeated or reordered a record |
+//! | `unusual`, `lost` | what is known of those after unusual records, and after a lost, repeated or reordered record |
 //! | `shares` | finds the work in a total that followed a record's alternative or rejection |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
 //! | `variations`, `sources` | how an output may follow the fields of an unusual record, and which of those it is computed from |

@@ -66,7 +66,7 @@ pub(crate) enum Excuse {
     Compensation,
     /// A loss may hide behind the share of unusual records.
     UnusualShares,
-    /// An error may hide behind a record that Kafka has lost, repeated or reordered.
+    /// An error may hide behind a record that was lost, repeated or reordered.
     LostRecord,
 }
 
