@@ -26,6 +26,9 @@ pub struct Logs {
     /// The records whose last copy follows one that was sent later. Each has the latest such send, and its distance from that in the log.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) late: BTreeMap<RecordId, (EventId, usize)>,
+    /// The records that are counted although they may be missing. Only an upper bound has any.
+    #[serde(skip)]
+    pub(crate) unconfirmed: BTreeSet<RecordId>,
     /// By group and producer, the numbers of the records that had to be processed; `None` for all.
     pub(crate) required: Option<BTreeMap<String, BTreeMap<String, BTreeSet<u64>>>>,
 }
@@ -213,6 +216,9 @@ impl Sends {
                 (copies, send.place.as_ref().map(|(partition, offset)| (partition, *offset)))
             })
         }));
+        let unconfirmed =
+            self.records.iter().filter(|(_, send)| self.success(send) == Success::Maybe);
+        bounds[1].unconfirmed.extend(unconfirmed.map(|(record, _)| record.clone()));
         bounds.dedup();
         bounds
     }

@@ -54,6 +54,7 @@ impl Subject {
                 .compare()
                 .into_iter()
                 .chain(unusual::check(&totals))
+                .chain(lost::unconfirmed_value(&totals))
                 .chain(kept::check(&totals));
             findings.map(move |finding| (destination, finding))
         });

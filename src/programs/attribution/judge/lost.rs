@@ -41,6 +41,26 @@ pub(crate) fn check(totals: &Totals<'_>) -> Option<Finding> {
     Some(Finding::new(Some(Deviation::Shortfall), what, Some(event)).unless(Excuse::LostRecord))
 }
 
+/// Reports an entry whose last writes are unconfirmed and differ. Any of them may be the last in the log, so the entry may be wrong
+/// although it is right both with all of them and with none.
+pub(crate) fn unconfirmed_value(totals: &Totals<'_>) -> Option<Finding> {
+    let Totals { judge, destination, logs, .. } = *totals;
+    if logs.unconfirmed.is_empty() || destination.entries.is_none() {
+        return None;
+    }
+    let is_unconfirmed = |write: &&&Write| {
+        write.output.record.as_ref().is_some_and(|record| logs.unconfirmed.contains(record))
+    };
+    judge.ledger.entries(&destination.name).into_iter().find_map(|writes| {
+        let stored = totals.as_stored(writes);
+        let mut latest = stored.iter().rev().take_while(is_unconfirmed);
+        let last = latest.next()?;
+        let other = latest.find(|write| !have_same_value(totals, write, last))?;
+        let what = format!("{} may be the last in the log", sent(other));
+        Some(Finding::new(Some(Deviation::Shortfall), what, Some(other.event)))
+    })
+}
+
 /// True if a further round has begun since this event.
 fn is_in_earlier_round(ledger: &Ledger, event: EventId) -> bool {
     ledger.round_of(event) < ledger.later_rounds.len()

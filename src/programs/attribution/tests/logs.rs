@@ -277,6 +277,18 @@ fn a_failed_send_ends_the_trial_before_fresh_input_overwrites_its_value() {
 }
 
 #[test]
+fn a_trial_ends_if_a_value_is_wrong_with_only_some_of_its_unconfirmed_sends() {
+    // The program skips the records that it gets again.
+    let steps = format!("fault; {} 1; 2; wait; 3; {}", steps(TOGGLE, &ALL[..3], 400), TOGGLE(3, 3));
+    for (last, is_wrong) in [(TimedOut, true), (Unconfirmed, false)] {
+        let (verdict, milestones) = trial("", TOGGLE, &steps, &[Stored, Unconfirmed, last]);
+        assert_eq!((verdict.contains("Shortfall"), milestones), (is_wrong, 0), "{verdict}");
+        assert!(is_wrong || verdict.is_empty(), "{verdict}");
+    }
+    assert_eq!(trial("", TOGGLE, &steps, &[Stored, Unconfirmed, Stored]), (String::new(), 1));
+}
+
+#[test]
 fn the_records_of_a_key_have_the_order_of_the_log() {
     let verdict = |program, fates| {
         with_fates("", program, &format!("fault; {}", steps(program, ALL, 400)), fates)
