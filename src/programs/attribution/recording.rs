@@ -38,6 +38,8 @@ pub(crate) enum Fact {
     Accepted(Option<u64>),
     Started,
     Fault,
+    /// All input has been processed, and fresh input follows in the same round.
+    CaughtUp,
     RoundEnded,
     /// The program has read from this output.
     ReadBack(Arc<str>),
@@ -66,6 +68,7 @@ impl Observation {
             EventKind::Trial(TrialEvent::Milestone { name: EventName::Quiescent }) => {
                 Fact::RoundEnded
             }
+            EventKind::Trial(TrialEvent::Milestone { name: EventName::CaughtUp }) => Fact::CaughtUp,
             EventKind::Machine(MachineEvent::Started { .. }) => Fact::Started,
             EventKind::Trial(TrialEvent::Step { step, .. }) => plan
                 .steps

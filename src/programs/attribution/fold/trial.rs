@@ -150,6 +150,11 @@ impl Attribution {
                     }
                 }
             }
+            Fact::CaughtUp => {
+                self.subjects
+                    .iter_mut()
+                    .for_each(|subject| subject.ledger.caught_up.push(event.id));
+            }
             Fact::RoundEnded => {
                 if std::mem::take(&mut self.has_faults) || self.phase == Phase::LaterRound {
                     self.phase = Phase::BetweenRounds;

@@ -350,6 +350,8 @@ pub(crate) struct Ledger {
     pub beginnings: Beginnings,
     /// The first input or fault of each round after the first that had a fault.
     pub later_rounds: Vec<EventId>,
+    /// The events at which the trial took all values for right, and went on with fresh input.
+    pub caught_up: Vec<EventId>,
     /// The machines that have worked on an input since they started.
     pub working: BTreeSet<NodeName>,
     /// The last write of each entry.

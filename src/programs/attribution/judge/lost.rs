@@ -144,6 +144,11 @@ fn late_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
             let is_hidden = match stored[at..].iter().find(|other| other.event > newest.event) {
                 Some(next) => {
                     newest.output.by == write.output.by
+                        || judge
+                            .ledger
+                            .caught_up
+                            .iter()
+                            .any(|at| (newest.event..next.event).contains(at))
                         || judge.ledger.round_of(write.event) < judge.ledger.round_of(next.event)
                 }
                 None => destination.entries.is_none(),

@@ -311,3 +311,13 @@ fn the_records_of_a_key_have_the_order_of_the_log() {
     assert_eq!(verdict(events, &[Stored, Overtaken]), "");
     assert!(verdict(events, &[Overtaken]).contains("order of writes"));
 }
+
+#[test]
+fn the_late_write_of_another_member_is_a_question_if_fresh_input_has_replaced_it() {
+    for (end, is_asked) in [("", false), ("wait;", true), ("calm;", true)] {
+        let (old, new, fresh) = (SUM(0, 0), SUM(1, 1), SUM(2, 2));
+        let steps = format!("fault; 0; {old}; @2; 1; {new}; {end} 2; {fresh}");
+        let verdict = with_fates("", SUM, &steps, &[Overtaken]);
+        assert_eq!(verdict.contains("delivery errors"), is_asked, "{end} {verdict}");
+    }
+}
