@@ -90,6 +90,12 @@ struct Send {
     transaction: Option<usize>,
 }
 
+impl Send {
+    fn place(&self) -> Option<Place<'_>> {
+        self.place.as_ref().map(|(partition, offset)| (partition, *offset))
+    }
+}
+
 #[derive(Default)]
 struct Transaction {
     is_commit_requested: bool,
@@ -206,21 +212,26 @@ impl Sends {
     /// Returns the logs with the fewest copies of each record and, if they differ, with the most. Neither shows a record that Kafka has
     /// lost after its acknowledgement, or a transmission that has arrived after a later record.
     pub(crate) fn bounds(&self) -> Vec<Logs> {
-        let mut bounds = Vec::from([false, true].map(|is_upper| {
-            self.logs(|_, send| {
-                let copies = match (self.success(send), is_upper) {
-                    (Success::Yes, false) => 1,
-                    (Success::Yes | Success::Maybe, true) => send.transmissions,
-                    _ => return (0, None),
-                };
-                (copies, send.place.as_ref().map(|(partition, offset)| (partition, *offset)))
-            })
-        }));
-        let unconfirmed =
-            self.records.iter().filter(|(_, send)| self.success(send) == Success::Maybe);
-        bounds[1].unconfirmed.extend(unconfirmed.map(|(record, _)| record.clone()));
+        let mut bounds = vec![self.lower_bound(), self.upper_bound()];
         bounds.dedup();
         bounds
+    }
+
+    pub(crate) fn lower_bound(&self) -> Logs {
+        self.logs(|_, send| match self.success(send) {
+            Success::Yes => (1, send.place()),
+            Success::Maybe | Success::No => (0, None),
+        })
+    }
+
+    fn upper_bound(&self) -> Logs {
+        let logs = self.logs(|_, send| match self.success(send) {
+            Success::Yes | Success::Maybe => (send.transmissions, send.place()),
+            Success::No => (0, None),
+        });
+        let unconfirmed =
+            self.records.iter().filter(|(_, send)| self.success(send) == Success::Maybe);
+        Logs { unconfirmed: unconfirmed.map(|(record, _)| record.clone()).collect(), ..logs }
     }
 
     /// `copies` returns the number of the copies of a record, and the place of the last if that is known.

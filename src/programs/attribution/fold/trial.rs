@@ -204,7 +204,7 @@ impl Attribution {
 
     /// Returns what is missing so far, although no checker waits for it.
     pub fn awaited(&self, sends: &Sends) -> Option<Awaited> {
-        let logs = &sends.bounds()[0];
+        let logs = &sends.lower_bound();
         self.subjects.iter().filter_map(|subject| subject.awaited(logs)).max()
     }
 

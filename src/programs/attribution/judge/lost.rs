@@ -87,7 +87,7 @@ fn lost_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
     }
     ledger.entries(&destination.name).into_iter().find_map(|writes| {
         let (stored, last) = (totals.as_stored(writes.clone()), *writes.last()?);
-        let ends_right = stored.last().is_some_and(|own| have_same_value(totals, own, last));
+        let ends_right = || stored.last().is_some_and(|own| have_same_value(totals, own, last));
         writes.into_iter().filter(|write| write.copies(logs) == 0).find(|write| {
             let repeats = |other: &&Write| have_same_value(totals, other, write);
             let (earlier, later): (Vec<_>, Vec<_>) =
@@ -100,7 +100,7 @@ fn lost_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
                 !destination.is_merged && !later.iter().any(is_resend) && is_ignored(totals, write)
             };
             // Otherwise the comparison shows the loss.
-            let is_hidden = !later.is_empty() || ends_right;
+            let is_hidden = !later.is_empty() || ends_right();
             is_hidden
                 && !earlier.last().is_some_and(repeats)
                 && (write.is_lost(logs) || is_dropped())
@@ -135,7 +135,8 @@ fn late_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
     if logs.late.is_empty() {
         return None;
     }
-    judge.ledger.entries(&destination.name).into_iter().find_map(|writes| {
+    let ledger = judge.ledger;
+    ledger.entries(&destination.name).into_iter().find_map(|writes| {
         let stored = totals.as_stored(writes);
         stored.iter().enumerate().find_map(|(at, write)| {
             let newest = stored[..at].iter().max_by_key(|other| other.event)?;
@@ -143,13 +144,10 @@ fn late_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
             // The late write of a member that has lost its partition is part of at-least-once delivery, as long as work goes on.
             let is_hidden = match stored[at..].iter().find(|other| other.event > newest.event) {
                 Some(next) => {
+                    let meanwhile = newest.event..next.event;
                     newest.output.by == write.output.by
-                        || judge
-                            .ledger
-                            .caught_up
-                            .iter()
-                            .any(|at| (newest.event..next.event).contains(at))
-                        || judge.ledger.round_of(write.event) < judge.ledger.round_of(next.event)
+                        || ledger.caught_up.iter().any(|event| meanwhile.contains(event))
+                        || ledger.round_of(write.event) < ledger.round_of(next.event)
                 }
                 None => destination.entries.is_none(),
             };
