@@ -243,6 +243,7 @@ impl<'a> Reader<'a> {
     ) -> Self {
         let partition = &records.partition;
         let [mut delivered, mut processed, mut effects] = [(); 3].map(|()| Times::new());
+        let mut has_own_effects = false;
         let entries = model.consumption.group(group).and_then(|group| group.get(partition));
         for (offset, here) in entries.into_iter().flatten() {
             // After a truncation an offset may have held several records. Use the one in the final log, or else the
@@ -261,6 +262,10 @@ impl<'a> Reader<'a> {
             delivered.insert(*offset, entry.delivered.clone());
             processed.insert(*offset, sorted(work.iter().flat_map(|it| &it.processed)));
             let shown = sorted(work.iter().flat_map(|it| &it.effects));
+            // An output that is judged by its total or final value belongs to no single record.
+            let record = (partition, entry.record.as_ref());
+            has_own_effects |=
+                !shown.is_empty() || !model.missing_effects(group, record, &[]).is_empty();
             effects.insert(*offset, completions(model, group, setup, shown));
         }
         let differ = effects.values().map(Vec::len).ne(processed.values().map(Vec::len));
@@ -272,7 +277,8 @@ impl<'a> Reader<'a> {
             is_certain: model.hidden_work(group).is_none() && model.cut_off(group).is_none(),
             delivered,
             processed,
-            effects: (setup.effect != EffectKind::None && differ).then_some(effects),
+            effects: (setup.effect != EffectKind::None && has_own_effects && differ)
+                .then_some(effects),
         }
     }
 }
