@@ -7,10 +7,11 @@ use std::{
 };
 
 use retrial_history::{
-    Event, EventId, EventKind, History, Input, MachineEvent, NO_RESPONSE, NodeName, Output,
-    ProgramEvent, RecordId, TrialEvent,
+    ClientEvent, Event, EventId, EventKind, History, Input, MachineEvent, NO_RESPONSE, NodeName,
+    Output, ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_plan::{EventName, Irregularity, Plan};
+use retrial_types::TopicPartition;
 use serde::{Deserialize, Serialize};
 
 /// An event that matters to a contract.
@@ -36,6 +37,8 @@ pub(crate) enum Fact {
     Irregular(RecordId, Irregularity),
     /// The request with this number was accepted, or else a declared item.
     Accepted(Option<u64>),
+    /// A consumer has got these partitions in a rebalance.
+    Assigned(Vec<TopicPartition>),
     Started,
     Fault,
     /// All input has been processed, and fresh input follows in the same round.
@@ -69,6 +72,9 @@ impl Observation {
                 Fact::RoundEnded
             }
             EventKind::Trial(TrialEvent::Milestone { name: EventName::CaughtUp }) => Fact::CaughtUp,
+            EventKind::Client(ClientEvent::Joined { partitions, .. }) => {
+                Fact::Assigned(partitions.clone())
+            }
             EventKind::Machine(MachineEvent::Started { .. }) => Fact::Started,
             EventKind::Trial(TrialEvent::Step { step, .. }) => plan
                 .steps
@@ -79,6 +85,11 @@ impl Observation {
         };
         Some(Observation { id: event.id, at: event.at, node: event.node.clone(), fact })
     }
+}
+
+/// Returns the machine of a client. Each but the first in a process is named `MACHINE+SUFFIX`.
+pub(crate) fn machine_of(client: &str) -> &str {
+    client.split_once('+').map_or(client, |(machine, _)| machine)
 }
 
 /// The observations of one trial or serial run.
@@ -111,7 +122,7 @@ impl Recording {
         let History { setup, events, .. } = history;
         let groups = setup.groups.iter().map(|(name, group)| {
             let is_inside = |client: &NodeName| {
-                group.members.iter().any(|member| client.split('+').next() == Some(member))
+                group.members.iter().any(|member| **member == *machine_of(client))
             };
             let inside = setup.groups.values().filter(|other| other.members.iter().any(is_inside));
             let own = setup.with_additional(name).filter_map(|name| setup.groups.get(name));

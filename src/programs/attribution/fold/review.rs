@@ -17,7 +17,7 @@ use crate::{
         shares::Withheld,
         spec::Destination,
         times,
-        totals::{Excuse, Finding, Sent, Totals},
+        totals::{Excuse, Finding, Totals},
         unexpected::Remains,
         unusual, variables,
     },
@@ -36,12 +36,7 @@ pub enum Awaited {
 
 impl Subject {
     /// Returns how the totals of the required destinations, or of the others, differ from the serial run.
-    pub(super) fn totals(
-        &self,
-        logs: &Logs,
-        sent: &Sent,
-        are_asked: bool,
-    ) -> Vec<(&Destination, Finding)> {
+    pub(super) fn findings(&self, logs: &Logs, are_asked: bool) -> Vec<(&Destination, Finding)> {
         let judge = &self.judge();
         let destinations = self
             .spec
@@ -49,7 +44,7 @@ impl Subject {
             .values()
             .filter(|destination| destination.asked.is_some() == are_asked);
         let all = destinations.flat_map(|destination| {
-            let totals = Totals { judge, name: &self.name, destination, logs, sent };
+            let totals = Totals::new(judge, &self.name, destination, logs);
             let findings = totals
                 .compare()
                 .into_iter()
@@ -61,13 +56,18 @@ impl Subject {
         all.collect()
     }
 
-    /// Returns an output whose totals differ, are in question, or have several right values.
-    pub(super) fn inexact_total(&self, logs: &Logs, sent: &Sent) -> Option<Arc<str>> {
+    /// Returns an output whose totals differ, are in question, or have several right values. A difference at the last milestone counts
+    /// too, so that it is blamed on its own round.
+    pub(super) fn inexact_total(&self, logs: &Logs) -> Option<Arc<str>> {
         let judge = &self.judge();
+        let milestone = self.ledger.milestones.last().copied();
         let ambiguous = self.spec.of_work().find(|destination| {
-            !Totals { judge, name: &self.name, destination, logs, sent }.has_one_right_value()
+            let totals = Totals::new(judge, &self.name, destination, logs);
+            !totals.has_one_right_value()
+                || (destination.asked.is_none()
+                    && !totals.overwritten(milestone.as_slice(), &[]).is_empty())
         });
-        let mut findings = self.totals(logs, sent, false).into_iter();
+        let mut findings = self.findings(logs, false).into_iter();
         let differing =
             findings.find_map(|(destination, own)| own.deviation.and(Some(destination)));
         Some(ambiguous.or(differing)?.name.clone())
@@ -92,7 +92,7 @@ impl Subject {
     }
 
     /// Reports the totals that differ, and the questions.
-    pub(super) fn conclude(&mut self, logs: &Logs, sent: &Sent) {
+    pub(super) fn conclude(&mut self, logs: &Logs) {
         let judge = &self.judge();
         let remains = Remains { judge, of: &self.name, logs };
         let mut doubtful = doubtful(&remains, |topic| self.reads.contains(topic));
@@ -105,23 +105,37 @@ impl Subject {
         });
         let mut questions = Questions::new(judge, &self.name, logs).all(&doubtful);
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
-        let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
+        let findings = [false, true].map(|are_asked| self.findings(logs, are_asked));
         // Any wrong value would look like such a share.
         let compared = self.spec.of_work().filter(|destination| {
             let mut own = findings[0].iter().filter(|(own, _)| own.name == destination.name);
             own.all(|(_, own)| own.unless.is_some() || own.deviation == Some(Deviation::Excess))
         });
         let shares = Vec::from_iter(compared.filter_map(|destination| {
-            let totals = Totals { judge, name: &self.name, destination, logs, sent };
+            let totals = Totals::new(judge, &self.name, destination, logs);
             Some((destination, Withheld::of(&totals)?.check()?))
         }));
         let lost = Vec::from_iter(self.spec.destinations.values().filter_map(|destination| {
-            let totals = Totals { judge, name: &self.name, destination, logs, sent };
+            let totals = Totals::new(judge, &self.name, destination, logs);
             Some((destination, lost::check(&totals)?))
         }));
+        let overwritten = Vec::from_iter(self.spec.destinations.values().flat_map(|destination| {
+            let last = findings.iter().flatten().filter(|(own, _)| own.name == destination.name);
+            let last = Vec::from_iter(last.map(|(_, finding)| finding));
+            let totals = Totals::new(judge, &self.name, destination, logs);
+            totals
+                .overwritten(&self.ledger.milestones, &last)
+                .into_iter()
+                .map(move |finding| (destination, finding))
+        }));
         let of_words = variables::check(&remains).into_iter().chain(times::check(&remains));
-        for (destination, Finding { deviation, mut what, write, unless }) in
-            findings.into_iter().flatten().chain(lost).chain(shares).chain(of_words)
+        for (destination, Finding { deviation, mut what, write, unless }) in findings
+            .into_iter()
+            .flatten()
+            .chain(overwritten)
+            .chain(lost)
+            .chain(shares)
+            .chain(of_words)
         {
             let output = destination.name.clone();
             tracing::debug!(

@@ -95,6 +95,9 @@ impl Attribution {
             self.phase = Phase::LaterRound;
             self.subjects.iter_mut().for_each(|subject| subject.ledger.later_rounds.push(event.id));
         }
+        if matches!(event.fact, Fact::CaughtUp | Fact::RoundEnded) {
+            self.subjects.iter_mut().for_each(|subject| subject.ledger.milestones.push(event.id));
+        }
         match &event.fact {
             Fact::Input(input) => {
                 let provenance = match &input.source {
@@ -150,22 +153,22 @@ impl Attribution {
                     }
                 }
             }
-            Fact::CaughtUp => {
-                self.subjects
-                    .iter_mut()
-                    .for_each(|subject| subject.ledger.caught_up.push(event.id));
-            }
             Fact::RoundEnded => {
                 if std::mem::take(&mut self.has_faults) || self.phase == Phase::LaterRound {
                     self.phase = Phase::BetweenRounds;
                 }
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.has_bad_record = false);
             }
+            Fact::Assigned(partitions) => {
+                self.subjects
+                    .iter_mut()
+                    .for_each(|subject| subject.ledger.on_assigned(event, partitions));
+            }
             Fact::Started => {
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.on_restart(&event.node));
             }
             Fact::Fault => self.has_faults = true,
-            Fact::ReadBack(_) => {}
+            Fact::CaughtUp | Fact::ReadBack(_) => {}
         }
         self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }
@@ -175,8 +178,7 @@ impl Attribution {
     pub fn deviations(&self, sends: &Sends) -> Vec<Deviation> {
         let mut all = Vec::new();
         for (bound, logs) in sends.bounds().iter().enumerate() {
-            let findings =
-                self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
+            let findings = self.subjects.iter().flat_map(|subject| subject.findings(logs, false));
             // A total below its bound may only be late.
             let awaited =
                 findings.filter(|(_, own)| matches!(own.unless, None | Some(Excuse::Limit)));
@@ -189,9 +191,10 @@ impl Attribution {
     /// Returns an output whose totals could hide the damage of a further fault. That may cancel a difference that is only a question or
     /// only possible, or lead from one right value to another, as when a loss looks like the missing share of a dead letter.
     pub fn inexact_total(&self, sends: &Sends) -> Option<Arc<str>> {
-        sends.bounds().iter().find_map(|logs| {
-            self.subjects.iter().find_map(|subject| subject.inexact_total(logs, &self.topics))
-        })
+        sends
+            .bounds()
+            .iter()
+            .find_map(|logs| self.subjects.iter().find_map(|subject| subject.inexact_total(logs)))
     }
 
     /// True if unusual records may have added to a total, so that [`Self::deviations`] may miss a shortfall.
@@ -218,7 +221,7 @@ impl Attribution {
             let subject = &mut self.subjects[index];
             unanswered.inspect(|reason| subject.doubt(reason));
             subject.review();
-            subject.conclude(logs, &self.topics);
+            subject.conclude(logs);
         }
         self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }

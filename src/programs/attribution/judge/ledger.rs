@@ -22,7 +22,7 @@ use crate::{
         template::is_null,
     },
     logs::Logs,
-    recording::{Fact, Observation},
+    recording::{Fact, Observation, machine_of},
 };
 
 /// The field that marks the removal of an entry which is older than the trial.
@@ -158,6 +158,9 @@ pub(crate) struct Receipt {
     pub event: EventId,
     pub machine: NodeName,
     pub delivery: Delivery,
+    /// The rebalance that gave the machine this partition, or else `event`. This orders the owners of a record even if a paused
+    /// one reads it from its socket last.
+    pub assigned: EventId,
     pub effects: BTreeSet<usize>,
     /// The destinations at which its turn (`fold::turns`) is over, by their first effect, each with whether the value was right.
     pub turns: BTreeMap<usize, bool>,
@@ -290,6 +293,8 @@ pub(crate) fn unmirrored(output: &Arc<Output>, contract: &ContractPlan) -> Arc<O
 #[derive(Default)]
 pub(crate) struct Beginnings {
     pub of_inputs: HashMap<Origin, u64>,
+    /// The first event of each input: its send, if the history has that.
+    pub events: HashMap<Origin, EventId>,
     /// When the current round began.
     round: u64,
     /// The earliest among the inputs of the last round that had any, and when that round began.
@@ -299,6 +304,7 @@ pub(crate) struct Beginnings {
 impl Beginnings {
     pub fn observe(&mut self, event: &Observation) {
         let mut begin = |origin: Origin, at: u64| {
+            self.events.entry(origin.clone()).or_insert(event.id);
             let known = self.of_inputs.entry(origin).or_insert(at);
             *known = at.min(*known);
             *known
@@ -350,10 +356,12 @@ pub(crate) struct Ledger {
     pub beginnings: Beginnings,
     /// The first input or fault of each round after the first that had a fault.
     pub later_rounds: Vec<EventId>,
-    /// The events at which the trial took all values for right, and went on with fresh input.
-    pub caught_up: Vec<EventId>,
+    /// The events at which all input had been processed, and the trial went on with further input.
+    pub milestones: Vec<EventId>,
     /// The machines that have worked on an input since they started.
     pub working: BTreeSet<NodeName>,
+    /// See [`Receipt::assigned`].
+    assignments: HashMap<(NodeName, TopicPartition), EventId>,
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
     /// See [`ContractPlan::merged`].
@@ -448,8 +456,10 @@ impl Ledger {
             earlier.is_open &= earlier.machine != *machine || earlier.delivery != *delivery;
         }
         let (machine, delivery) = (machine.clone(), delivery.clone());
+        let assigned = self.assignments.get(&(machine.clone(), delivery.partition.clone()));
         receipts.push(Receipt {
             event: event.id,
+            assigned: assigned.copied().unwrap_or(event.id),
             machine,
             delivery,
             effects: BTreeSet::new(),
@@ -461,6 +471,12 @@ impl Ledger {
     /// Returns the index of an event's round. The first has all that precedes the first fault.
     pub fn round_of(&self, event: EventId) -> usize {
         self.later_rounds.partition_point(|start| *start <= event)
+    }
+
+    pub fn on_assigned(&mut self, event: &Observation, partitions: &[TopicPartition]) {
+        let machine = NodeName::from(machine_of(&event.node));
+        let own = partitions.iter().map(|partition| (machine.clone(), partition.clone()));
+        self.assignments.extend(own.map(|key| (key, event.id)));
     }
 
     pub fn on_restart(&mut self, machine: &NodeName) {

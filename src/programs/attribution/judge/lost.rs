@@ -146,7 +146,7 @@ fn late_write<'t>(totals: &Totals<'t>) -> Option<&'t Write> {
                 Some(next) => {
                     let meanwhile = newest.event..next.event;
                     newest.output.by == write.output.by
-                        || ledger.caught_up.iter().any(|event| meanwhile.contains(event))
+                        || ledger.milestones.iter().any(|event| meanwhile.contains(event))
                         || ledger.round_of(write.event) < ledger.round_of(next.event)
                 }
                 None => destination.entries.is_none(),

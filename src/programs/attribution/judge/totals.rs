@@ -9,12 +9,11 @@ use std::{
     sync::Arc,
 };
 
-use retrial_history::{Change, Content, Deviation, EventId, Field, RecordId};
+use retrial_history::{Change, Content, Deviation, EventId, Field};
 use retrial_plan::{
     Irregularity::{Malformed, Tombstone, Unusual},
     Untested,
 };
-use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
     judge::{
@@ -23,7 +22,7 @@ use crate::{
         doubtful::Doubt,
         ids::InputIndex,
         items::{Item, columns, payload, without_indices},
-        ledger::{DELETED, Input, Write},
+        ledger::{DELETED, Input, Origin, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
         spec::{Destination, Entry, Version},
@@ -35,9 +34,6 @@ use crate::{
     },
     logs::Logs,
 };
-
-/// The topic of each record that has been sent.
-pub(crate) type Sent = HashMap<RecordId, Arc<str>>;
 
 /// A difference from the serial run.
 pub(crate) struct Finding {
@@ -51,6 +47,7 @@ pub(crate) struct Finding {
 }
 
 /// What the owner of a program may have intended.
+#[derive(PartialEq)]
 pub(crate) enum Excuse {
     /// These fields may differ.
     Mask(Vec<String>),
@@ -116,15 +113,58 @@ pub(super) struct Count<'c> {
 }
 
 /// The comparison of one destination.
+#[derive(Clone, Copy)]
 pub(crate) struct Totals<'t> {
     pub judge: &'t Judge<'t>,
     pub name: &'t str,
     pub destination: &'t Destination,
     pub logs: &'t Logs,
-    pub sent: &'t Sent,
+    /// A milestone at which the entries are compared, in place of the end of the history.
+    until: Option<EventId>,
 }
 
 impl<'t> Totals<'t> {
+    pub fn new(
+        judge: &'t Judge<'t>,
+        name: &'t str,
+        destination: &'t Destination,
+        logs: &'t Logs,
+    ) -> Self {
+        Totals { judge, name, destination, logs, until: None }
+    }
+
+    /// Returns what was wrong with an entry at these milestones, unless the `last` comparison has such a finding too.
+    ///
+    /// A program that computes each value anew corrects a wrong one with its next input, which need never come in production. A trial
+    /// goes on after a duplicate or a question, to see whether the program still works. It passes no milestone with a missing or a stale
+    /// value, unless only the final logs show that, and [`lost`](super::lost) asks about those.
+    pub fn overwritten(&self, milestones: &[EventId], last: &[&Finding]) -> Vec<Finding> {
+        let mut findings = Vec::<Finding>::new();
+        let has_entries = self.destination.entries.is_some();
+        for milestone in milestones.iter().filter(|_| has_entries) {
+            for own in (Totals { until: Some(*milestone), ..*self }).compare() {
+                let is_passed = own.unless.is_some()
+                    || matches!(own.deviation, Some(Deviation::Excess | Deviation::Unexpected));
+                let is_known = last.iter().copied().chain(&findings).any(|other| {
+                    other.deviation == own.deviation
+                        && (other.unless.is_none() || other.unless == own.unless)
+                });
+                if is_passed && !is_known {
+                    findings.push(Finding {
+                        what: format!("{} before further input", own.what),
+                        ..own
+                    });
+                }
+            }
+        }
+        findings
+    }
+
+    /// True if an event is part of this comparison.
+    fn includes(&self, event: EventId) -> bool {
+        self.until.is_none_or(|until| event < until)
+    }
+
     pub fn compare(&self) -> Vec<Finding> {
         let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
         let may_count = |work: InputIndex| {
@@ -216,8 +256,11 @@ impl<'t> Totals<'t> {
 
     /// Returns the inputs that the serial run does not have.
     fn extras(&self) -> impl Iterator<Item = InputIndex> {
-        (0..self.judge.ledger.inputs.len())
-            .filter(|work| matches!(self.judge.class(*work), Class::Extra(..)))
+        let inputs = &self.judge.ledger.inputs;
+        (0..inputs.len()).filter(|work| {
+            self.includes(inputs[*work].event)
+                && matches!(self.judge.class(*work), Class::Extra(..))
+        })
     }
 
     /// Returns how often one of those was delivered whose outputs here are unknown. Each time it may have added as much as any
@@ -232,9 +275,10 @@ impl<'t> Totals<'t> {
     /// True for an input of the serial run that no step has asked for yet. Paced producers send a prefix of their records, so
     /// the serial run has passed through the totals that the trial must have.
     pub(super) fn is_unsent(&self, class: &Class) -> bool {
-        matches!(class, Class::Generated(producer, number) if self.judge.plan.run.paced
-            && self.judge.work(class).is_none()
-            && !self.sent.contains_key(&RecordId { producer: producer.clone(), number: *number, attempt: 1 }))
+        let Class::Generated(producer, number) = class else { return false };
+        let origin = Origin::Numbered(producer.clone(), *number);
+        let first = self.judge.ledger.beginnings.events.get(&origin);
+        self.judge.plan.run.paced && first.is_none_or(|event| !self.includes(*event))
     }
 
     pub(super) fn remains(&self) -> Remains<'t> {
@@ -415,7 +459,7 @@ impl<'t> Totals<'t> {
 
     /// Returns those writes of an entry that exist, in the order in which they took effect.
     pub(super) fn as_stored<'w>(&self, mut writes: Vec<&'w Write>) -> Vec<&'w Write> {
-        writes.retain(|write| write.copies(self.logs) > 0);
+        writes.retain(|write| write.copies(self.logs) > 0 && self.includes(write.event));
         writes.sort_by_key(|write| write.position(self.logs));
         writes
     }
@@ -475,6 +519,14 @@ impl<'t> Totals<'t> {
         if self.unusual().next().is_some() {
             pairs.retain(|(entry, found)| found.len() < entry.len() && self.is_apart(entry));
             further.clear();
+        }
+        if self.until.is_some() {
+            // A further entry that is removed in the end was only on the way, like a row of an outbox.
+            let next = |write: &&Write| Some(&ledger.writes[write.next?]);
+            further.retain(|found| {
+                let writes = std::iter::successors(found.last().map(|(write, _)| *write), next);
+                writes.last().is_some_and(|write| write.is_lasting())
+            });
         }
         pairs.retain(|(entry, found)| last(found) != goal(entry));
         for (entry, found) in pairs {
@@ -893,31 +945,43 @@ impl<'t> Totals<'t> {
 
     /// Says how any other final value of an entry is wrong.
     fn deviations(&self, entry: &[Version], found: &Versions<'_>) -> Vec<Deviation> {
+        let Totals { judge, destination, .. } = *self;
         let Some((write, value)) = found.last() else { return vec![Deviation::Shortfall] };
-        let right = found.iter().rfind(|(_, value)| *value == goal(entry));
-        let older = entry
-            .iter()
-            .rfind(|(_, older)| older.as_ref() == *value)
-            .and_then(|(by, _)| self.judge.work(by.as_ref()?));
-        let is_by_program = write.output.by != write.store
-            || self.destination.is_topic
-            || self.destination.is_local;
-        let Some(((right, _), older)) = right.zip(older).filter(|_| is_by_program) else {
+        let input = |(by, _): &Version| Some(&judge.ledger.inputs[judge.work(by.as_ref()?)?]);
+        let inputs_with = |value: Option<&Fields>| {
+            Vec::from_iter(entry.iter().filter(|(_, own)| own.as_ref() == value).filter_map(input))
+        };
+        // An entry may pass through its final value, so an equal one that precedes the last input is an older one.
+        let complete = entry.last().and_then(input).map(|input| input.event);
+        let right = (0..found.len())
+            .filter(|at| found[*at].1 == goal(entry) && Some(found[*at].0.event) > complete);
+        let is_by_program =
+            write.output.by != write.store || destination.is_topic || destination.is_local;
+        if !is_by_program || right.clone().next().is_none() || inputs_with(*value).is_empty() {
             return vec![Deviation::Shortfall];
+        }
+        // The record of a late write had gone to another member before the right value was written, and had not come back.
+        let is_late = |(late, value): &(&Write, Option<&Fields>), right: &Write| {
+            let receipts = inputs_with(*value).into_iter().flat_map(|input| &input.receipts);
+            let own = receipts
+                .clone()
+                .filter(|own| own.machine == late.output.by && own.event < late.event);
+            own.max_by_key(|own| own.event).is_some_and(|own| {
+                let mut again = receipts.filter(|other| other.delivery == own.delivery);
+                late.output.by != right.output.by
+                    && again.any(|other| {
+                        other.machine != own.machine
+                            && other.assigned > own.assigned
+                            && other.event < right.event
+                    })
+            })
         };
-        // The partition had moved to the member that wrote the right value. So the stale write is the late duplicate that
-        // at-least-once delivery allows, and what it breaks is the order.
-        let receipts = &self.judge.ledger.inputs[older].receipts;
-        let of = |machine| {
-            receipts
-                .iter()
-                .filter(move |receipt| receipt.machine == machine)
-                .map(|receipt| &receipt.delivery)
-        };
-        let is_zombie = right.output.by != write.output.by
-            && of(write.output.by.clone())
-                .next_back()
-                .is_some_and(|own| of(right.output.by.clone()).any(|other| other == own));
+        // Then it is a duplicate that at-least-once delivery allows, and what it breaks is the order.
+        let is_zombie = right.into_iter().any(|at| {
+            let mut later = found[at + 1..].iter();
+            is_late(&(write, *value), found[at].0)
+                && later.all(|own| own.0.output.by == write.output.by || is_late(own, found[at].0))
+        });
         if is_zombie {
             vec![Deviation::Stale]
         } else {

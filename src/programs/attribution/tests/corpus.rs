@@ -176,7 +176,7 @@ impl Recorded {
 }
 
 fn is_of(trial: &Trial, name: &str, node: &str) -> bool {
-    let machine = node.split('+').next().unwrap();
+    let machine = crate::recording::machine_of(node);
     node == name || trial.plan.group_of(machine).is_some_and(|(group, _)| group == name)
 }
 

@@ -101,7 +101,7 @@ fn trial(lines: &str, program: Program, steps: &str, fates: &[Fate]) -> (String,
         let (mut around, mut client) = <([Vec<EventKind>; 2], NodeName)>::default();
         match &event.kind {
             EventKind::Program(ProgramEvent::SendEnded { .. }) => continue,
-            EventKind::Program(ProgramEvent::Output(output)) => {
+            EventKind::Program(ProgramEvent::Output(output)) if output.record.is_some() => {
                 let (record, fate) =
                     (output.record.clone().unwrap(), fates.next().unwrap_or(Stored));
                 around = fate.events(&record, log.len());
@@ -320,4 +320,80 @@ fn the_late_write_of_another_member_is_a_question_if_fresh_input_has_replaced_it
         let verdict = with_fates("", SUM, &steps, &[Overtaken]);
         assert_eq!(verdict.contains("delivery errors"), is_asked, "{end} {verdict}");
     }
+}
+
+proptest! {
+    /// The program computes each value anew, so that its next input corrects a wrong one.
+    #[test]
+    fn further_input_hides_no_value_that_was_wrong_at_a_milestone(
+        store in select(&["topic~sums/0", "table/0"][..]),
+        wrong in 0..3_u64,
+        error in select(&[0_u64, 1, 1_000][..]),
+        ends in prop::collection::vec(select(&["", "wait;", "calm;"][..]), ALL.len()),
+    ) {
+        let program: Program = match store {
+            "table/0" => |_, now| format!("table/0 key=all value.sum={}", now % 100 + 1),
+            _ => SUM,
+        };
+        let steps = ends.iter().zip(ALL).map(|(end, record)| {
+            let again = format!("{record}; {store} key=all value.sum={};", record + 1 + error);
+            let again = if *record == wrong { &again } else { "" };
+            format!("{record}; {}; {again} {end}", program(0, *record))
+        });
+        let verdict = with_fates("", program, &format!("fault; {}", String::from_iter(steps)), &[]);
+        let expected = match error {
+            _ if ends[wrong as usize].is_empty() => "",
+            0 => "",
+            1 => "Excess",
+            _ => "Unexpected",
+        };
+        prop_assert_eq!(verdict, expected);
+    }
+
+    /// The first member receives some records, and loses its partition after a number of writes. It may then go on, as a zombie. The second
+    /// begins at a record that is not committed, and may skip the last.
+    #[test]
+    fn only_the_late_write_of_a_zombie_excuses_a_stale_value(
+        program in select(&[SUM, TOGGLE][..]),
+        mut counts in prop::array::uniform4(0..=ALL.len()),
+        skips_last in any::<bool>(),
+    ) {
+        counts.sort_unstable();
+        let [committed, written, late, received] = counts;
+        // Otherwise the second member writes nothing.
+        prop_assume!(committed + usize::from(skips_last) < ALL.len());
+        let polls = |records: &[u64]| String::from_iter(records.iter().map(|own| format!("{own};")));
+        let writes =
+            |records: &[u64]| String::from_iter(records.iter().map(|own| program(0, *own) + ";"));
+        let end = ALL.len() - usize::from(skips_last);
+        let steps = [
+            format!("fault; {} {}", polls(&ALL[..received]), writes(&ALL[..written])),
+            format!("@2; {} {}", polls(&ALL[committed..]), writes(&ALL[committed..end])),
+            format!("@1; {}", writes(&ALL[written..late])),
+        ];
+        let verdict = with_fates("", program, &steps.concat(), &[]);
+        let last = if written < late { late } else { end };
+        if program(0, ALL[last - 1]) == program(0, ALL[ALL.len() - 1]) {
+            prop_assert_eq!(verdict, "");
+        } else if !skips_last {
+            prop_assert_eq!(verdict, "Stale");
+        } else {
+            prop_assert!(verdict.contains("Shortfall"), "{}", verdict);
+        }
+    }
+}
+
+#[test]
+fn further_input_hides_no_question_about_a_value() {
+    let verdict = |rest: &str| {
+        with_fates(
+            "",
+            SUM,
+            &format!("fault; 0; {} value.replayed=true; wait; {rest}", SUM(0, 0)),
+            &[],
+        )
+    };
+    let at_once = verdict("");
+    assert!(at_once.contains("value.replayed"), "{at_once}");
+    assert!(verdict(&format!("1; {}", SUM(1, 1))).contains(&at_once));
 }

@@ -54,8 +54,8 @@ fn planted(plan: &Plan) -> PlantedIds {
     PlantedIds::new(plan, |_, number, _| order(number))
 }
 
-/// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `fault` is a fault, and
-/// `calm` ends its round. `wait 5` lets five seconds pass. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
+/// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `joins` gives it the partition,
+/// `fault` is a fault, and `calm` ends its round. `wait 5` lets five seconds pass. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
 /// same transaction. A send that ends with `>1` goes to that partition.
 fn history(plan: &Plan, steps: &str) -> History {
     let mut history = History { events: Vec::new(), ..retrial_script::history_of("") };
@@ -69,6 +69,10 @@ fn history(plan: &Plan, steps: &str) -> History {
         let (head, rest) = step.split_once(' ').unwrap_or((step, ""));
         if let Some(member) = head.strip_prefix('@') {
             by = format!("billing/{member}").into();
+        } else if head == "joins" {
+            let partitions = vec![TopicPartition::new("orders", 0)];
+            let joined = retrial_history::ClientEvent::Joined { generation: 1, partitions };
+            history.append(by.clone(), None, joined.into());
         } else if head == "fault" {
             history.append("trial".into(), None, TrialEvent::Step { step: 0, say: None }.into());
         } else if head == "calm" || head == "wait" {
@@ -524,7 +528,10 @@ fn a_shared_entry_is_judged_by_its_final_value() {
     assert_eq!(judge(upsert, &[2, 1, 3, 1, 3], ""), "");
     assert_eq!(judge(upsert, &[0, 1, 2], ""), "Shortfall");
     assert_eq!(judge(upsert, &[0, 2, 3, 1], ""), "Stale, Shortfall");
-    assert_eq!(judge(upsert, &[0, 1, 2, 3], "@2; 1; table/1 key=key-1 last=order-1 at=1"), "Stale");
+    // A zombie may read an old record last, but a new owner must go on to the newest.
+    let (all, old) = (steps(upsert, &[0, 1, 2, 3], 0), "1; table/1 key=key-1 last=order-1 at=1");
+    assert_eq!(judge(upsert, &[], &format!("@2; joins; @1; joins; {all} @2; {old}")), "Stale");
+    assert_eq!(judge(upsert, &[], &format!("joins; {all} @2; joins; {old}")), "Stale, Shortfall");
     let sum: Program = |i, _| format!("table/{0} key=key-{0} sum={1}", i % 2, 25 * (i / 2 + 1));
     assert_eq!(judge(sum, &[0, 1, 2], "3; table/0 key=key-0 sum=75"), "Excess, Shortfall");
     let named: Program = |_, now| {

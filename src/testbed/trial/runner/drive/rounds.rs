@@ -91,8 +91,11 @@ impl Driver<'_> {
             && self.unhealed(rounds.disturbed + CLUSTER_HEALS_WITHIN).is_none();
         let is_committed = || rounds.commits == Some(false) || progress.has_committed(machines);
         if nemesis.awaited_since(CaughtUp).is_some() {
-            // A step may still wait for the commit. Fresh input would overwrite a value that is missing.
-            let is_over = is_restored && (!nemesis.is_armed() || is_committed());
+            // A step may still wait for the commit, and a replay may still correct a value, which is judged at the milestone.
+            // Fresh input would overwrite a value that is missing.
+            let is_over = is_restored
+                && (is_committed()
+                    || (!nemesis.is_armed() && self.host.deviations(self).is_empty()));
             let is_due = is_over || (is_silent && !self.is_short());
             return match is_due {
                 true if self.host.deviations(self).contains(&Deviation::Stale) => Next::End,
