@@ -91,6 +91,37 @@ impl Subject {
             .then_some(Awaited::Asked)
     }
 
+    /// Returns the [findings](Self::findings) of all destinations, and then what their final totals may not show.
+    fn final_findings(&self, logs: &Logs) -> Vec<(&Destination, Finding)> {
+        let judge = &self.judge();
+        let mut findings = self.findings(logs, false);
+        findings.extend(self.findings(logs, true));
+        let totals = |destination| Totals::new(judge, &self.name, destination, logs);
+        let last = |destination: &Destination| {
+            let own = findings.iter().filter(|(own, _)| own.name == destination.name);
+            Vec::from_iter(own.map(|(_, finding)| finding))
+        };
+        let mut hidden = Vec::new();
+        for destination in self.spec.destinations.values() {
+            let overwritten =
+                totals(destination).overwritten(&self.ledger.milestones, &last(destination));
+            let own = overwritten.into_iter().chain(lost::check(&totals(destination)));
+            hidden.extend(own.map(|finding| (destination, finding)));
+        }
+        // Any wrong value would look like such a share.
+        let compared = self.spec.of_work().filter(|destination| {
+            destination.asked.is_some()
+                || last(destination)
+                    .iter()
+                    .all(|own| own.unless.is_some() || own.deviation == Some(Deviation::Excess))
+        });
+        hidden.extend(compared.filter_map(|destination| {
+            Some((destination, Withheld::of(&totals(destination))?.check()?))
+        }));
+        findings.extend(hidden);
+        findings
+    }
+
     /// Reports the totals that differ, and the questions.
     pub(super) fn conclude(&mut self, logs: &Logs) {
         let judge = &self.judge();
@@ -105,37 +136,9 @@ impl Subject {
         });
         let mut questions = Questions::new(judge, &self.name, logs).all(&doubtful);
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
-        let findings = [false, true].map(|are_asked| self.findings(logs, are_asked));
-        // Any wrong value would look like such a share.
-        let compared = self.spec.of_work().filter(|destination| {
-            let mut own = findings[0].iter().filter(|(own, _)| own.name == destination.name);
-            own.all(|(_, own)| own.unless.is_some() || own.deviation == Some(Deviation::Excess))
-        });
-        let shares = Vec::from_iter(compared.filter_map(|destination| {
-            let totals = Totals::new(judge, &self.name, destination, logs);
-            Some((destination, Withheld::of(&totals)?.check()?))
-        }));
-        let lost = Vec::from_iter(self.spec.destinations.values().filter_map(|destination| {
-            let totals = Totals::new(judge, &self.name, destination, logs);
-            Some((destination, lost::check(&totals)?))
-        }));
-        let overwritten = Vec::from_iter(self.spec.destinations.values().flat_map(|destination| {
-            let last = findings.iter().flatten().filter(|(own, _)| own.name == destination.name);
-            let last = Vec::from_iter(last.map(|(_, finding)| finding));
-            let totals = Totals::new(judge, &self.name, destination, logs);
-            totals
-                .overwritten(&self.ledger.milestones, &last)
-                .into_iter()
-                .map(move |finding| (destination, finding))
-        }));
         let of_words = variables::check(&remains).into_iter().chain(times::check(&remains));
-        for (destination, Finding { deviation, mut what, write, unless }) in findings
-            .into_iter()
-            .flatten()
-            .chain(overwritten)
-            .chain(lost)
-            .chain(shares)
-            .chain(of_words)
+        for (destination, Finding { deviation, mut what, write, unless }) in
+            self.final_findings(logs).into_iter().chain(of_words)
         {
             let output = destination.name.clone();
             tracing::debug!(
