@@ -158,9 +158,6 @@ pub(crate) struct Receipt {
     pub event: EventId,
     pub machine: NodeName,
     pub delivery: Delivery,
-    /// The rebalance that gave the machine this partition, or else `event`. This orders the owners of a record even if a paused
-    /// one reads it from its socket last.
-    pub assigned: EventId,
     pub effects: BTreeSet<usize>,
     /// The destinations at which its turn (`fold::turns`) is over, by their first effect, each with whether the value was right.
     pub turns: BTreeMap<usize, bool>,
@@ -360,8 +357,8 @@ pub(crate) struct Ledger {
     pub milestones: Vec<EventId>,
     /// The machines that have worked on an input since they started.
     pub working: BTreeSet<NodeName>,
-    /// See [`Receipt::assigned`].
-    assignments: HashMap<(NodeName, TopicPartition), EventId>,
+    /// The rebalances in which each machine has got or kept each partition.
+    assignments: HashMap<(NodeName, TopicPartition), Vec<EventId>>,
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
     /// See [`ContractPlan::merged`].
@@ -456,10 +453,8 @@ impl Ledger {
             earlier.is_open &= earlier.machine != *machine || earlier.delivery != *delivery;
         }
         let (machine, delivery) = (machine.clone(), delivery.clone());
-        let assigned = self.assignments.get(&(machine.clone(), delivery.partition.clone()));
         receipts.push(Receipt {
             event: event.id,
-            assigned: assigned.copied().unwrap_or(event.id),
             machine,
             delivery,
             effects: BTreeSet::new(),
@@ -475,8 +470,30 @@ impl Ledger {
 
     pub fn on_assigned(&mut self, event: &Observation, partitions: &[TopicPartition]) {
         let machine = NodeName::from(machine_of(&event.node));
-        let own = partitions.iter().map(|partition| (machine.clone(), partition.clone()));
-        self.assignments.extend(own.map(|key| (key, event.id)));
+        for partition in partitions {
+            self.assignments
+                .entry((machine.clone(), partition.clone()))
+                .or_default()
+                .push(event.id);
+        }
+    }
+
+    /// True if the machine of a receipt was a zombie at an event: the record had gone to a later owner of its partition, and the
+    /// partition had not come back.
+    ///
+    /// A paused member may read a record from its socket after its successor, so the assignments order the owners. The receipts do
+    /// only for a program that assigns partitions itself.
+    pub fn is_zombie(&self, input: &Input, receipt: &Receipt, at: EventId) -> bool {
+        let assigned = |own: &Receipt, before: EventId| {
+            let all = self.assignments.get(&(own.machine.clone(), own.delivery.partition.clone()));
+            *all.into_iter().flatten().rfind(|event| **event < before).unwrap_or(&own.event)
+        };
+        input.receipts.iter().any(|other| {
+            other.machine != receipt.machine
+                && other.delivery == receipt.delivery
+                && other.event < at
+                && assigned(other, other.event) > assigned(receipt, at)
+        })
     }
 
     pub fn on_restart(&mut self, machine: &NodeName) {

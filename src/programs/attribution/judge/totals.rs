@@ -513,7 +513,7 @@ impl<'t> Totals<'t> {
     }
 
     fn compare_entries(&self, entries: &[Entry], excused: &BTreeSet<&Class>) -> Vec<Finding> {
-        let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
+        let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
         let (unspecified, mut findings) = (self.unspecified(), Vec::new());
         let (mut pairs, mut further) = self.pair(entries);
         if self.unusual().next().is_some() {
@@ -521,12 +521,8 @@ impl<'t> Totals<'t> {
             further.clear();
         }
         if self.until.is_some() {
-            // A further entry that is removed in the end was only on the way, like a row of an outbox.
-            let next = |write: &&Write| Some(&ledger.writes[write.next?]);
-            further.retain(|found| {
-                let writes = std::iter::successors(found.last().map(|(write, _)| *write), next);
-                writes.last().is_some_and(|write| write.is_lasting())
-            });
+            // A sweeper may yet remove a row of an outbox. The last comparison shows whether it has.
+            further.retain(|found| !found.last().is_some_and(|(write, _)| spec.must_remove(write)));
         }
         pairs.retain(|(entry, found)| last(found) != goal(entry));
         for (entry, found) in pairs {
@@ -569,9 +565,10 @@ impl<'t> Totals<'t> {
             }
             let finding = |how, mask| Finding::new(Some(how), &*what, write).unless_masked(mask);
             let Some(beyond) = self.beyond(entry, &found) else {
-                let deviations = self.deviations(entry, &found).into_iter();
-                findings.extend(deviations.map(|how| finding(how, Vec::clone(&added))));
+                let deviations = self.deviations(entry, &found);
+                findings.extend(deviations.iter().map(|how| finding(*how, Vec::clone(&added))));
                 if let (Some((write, Some(value))), Some(goal)) = (found.last(), goal(entry))
+                    && deviations != [Deviation::Stale]
                     && entry.iter().all(|(_, older)| older.as_ref() != Some(value))
                     && let names @ [_, ..] = &differences(value, goal)[..]
                 {
@@ -948,44 +945,45 @@ impl<'t> Totals<'t> {
         let Totals { judge, destination, .. } = *self;
         let Some((write, value)) = found.last() else { return vec![Deviation::Shortfall] };
         let input = |(by, _): &Version| Some(&judge.ledger.inputs[judge.work(by.as_ref()?)?]);
-        let inputs_with = |value: Option<&Fields>| {
-            Vec::from_iter(entry.iter().filter(|(_, own)| own.as_ref() == value).filter_map(input))
+        // A write may set only some fields of an entry.
+        let is_older = |version: &Version| match (*value, &version.1, goal(entry)) {
+            (Some(value), Some(older), Some(goal)) => {
+                differences(value, goal).iter().all(|name| older.get(*name) == value.get(*name))
+            }
+            (value, older, _) => value == older.as_ref(),
         };
-        // An entry may pass through its final value, so an equal one that precedes the last input is an older one.
-        let complete = entry.last().and_then(input).map(|input| input.event);
-        let right = (0..found.len())
-            .filter(|at| found[*at].1 == goal(entry) && Some(found[*at].0.event) > complete);
         let is_by_program =
             write.output.by != write.store || destination.is_topic || destination.is_local;
-        if !is_by_program || right.clone().next().is_none() || inputs_with(*value).is_empty() {
+        if !is_by_program
+            || !entry.iter().any(|version| input(version).is_some() && is_older(version))
+        {
             return vec![Deviation::Shortfall];
         }
-        // The record of a late write had gone to another member before the right value was written, and had not come back.
-        let is_late = |(late, value): &(&Write, Option<&Fields>), right: &Write| {
-            let receipts = inputs_with(*value).into_iter().flat_map(|input| &input.receipts);
-            let own = receipts
-                .clone()
-                .filter(|own| own.machine == late.output.by && own.event < late.event);
-            own.max_by_key(|own| own.event).is_some_and(|own| {
-                let mut again = receipts.filter(|other| other.delivery == own.delivery);
-                late.output.by != right.output.by
-                    && again.any(|other| {
-                        other.machine != own.machine
-                            && other.assigned > own.assigned
-                            && other.event < right.event
-                    })
-            })
+        // An entry may pass through its final value, so an equal one before the last input does not show the work on that.
+        let complete = entry.last().and_then(input).map(|input| input.event);
+        let is_late = |index: &usize| {
+            let late = found[*index].0;
+            // A send may take effect only after a later one.
+            let at = found[..*index].iter().fold(late.event, |at, (own, _)| at.max(own.event));
+            let receipts = entry.iter().filter_map(input).flat_map(|input| {
+                let own = input.receipts.iter().filter(|own| own.machine == late.output.by);
+                own.filter(|own| own.event < late.event).map(move |own| (input, own))
+            });
+            let last = receipts.max_by_key(|(_, own)| own.event);
+            Some(at) > complete
+                && last.is_some_and(|(input, own)| judge.ledger.is_zombie(input, own, at))
         };
-        // Then it is a duplicate that at-least-once delivery allows, and what it breaks is the order.
-        let is_zombie = right.into_iter().any(|at| {
-            let mut later = found[at + 1..].iter();
-            is_late(&(write, *value), found[at].0)
-                && later.all(|own| own.0.output.by == write.output.by || is_late(own, found[at].0))
-        });
-        if is_zombie {
+        // If the entry would be right without the writes of zombies, they are duplicates that at-least-once delivery allows.
+        let of_owner = (0..found.len()).rfind(|index| !is_late(index));
+        if of_owner.is_some_and(|index| found[index].1 == goal(entry)) {
             vec![Deviation::Stale]
-        } else {
+        } else if found
+            .iter()
+            .any(|(own, value)| *value == goal(entry) && Some(own.event) > complete)
+        {
             vec![Deviation::Stale, Deviation::Shortfall]
+        } else {
+            vec![Deviation::Shortfall]
         }
     }
 }

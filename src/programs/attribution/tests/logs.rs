@@ -397,3 +397,35 @@ fn further_input_hides_no_question_about_a_value() {
     assert!(at_once.contains("value.replayed"), "{at_once}");
     assert!(verdict(&format!("1; {}", SUM(1, 1))).contains(&at_once));
 }
+
+#[test]
+fn further_input_hides_no_entry_that_it_removes() {
+    let (first, second) = (SUM(0, 0), SUM(1, 1));
+    let steps = format!(
+        "fault; 0; {first}; topic~sums/9 key=ghost value.sum=7; wait; 1; topic~sums/9; {second}"
+    );
+    assert_eq!(with_fates("", SUM, &steps, &[]), "Unexpected");
+}
+
+#[test]
+fn a_zombie_is_a_member_that_has_lost_its_partition_when_it_writes() {
+    const FIELDS: Program = |_, now| {
+        let (state, lock) =
+            [("open", 0), ("closed", 0), ("closed", 1), ("closed", 2)][now as usize % 100];
+        format!("table/0 key=all value.state={state} value.lock=level{lock}")
+    };
+    let verdict =
+        |program, steps: String| with_fates("", program, &format!("fault; joins; {steps}"), &[]);
+    let (sums, old) = (steps(SUM, ALL, 400), SUM(0, 0));
+    assert_eq!(verdict(SUM, format!("0; @2; joins; {sums} @1; {old}")), "Stale");
+    assert_eq!(verdict(SUM, format!("0; @2; joins; {sums} @1; joins; {old}")), "Stale, Shortfall");
+    // The new owner finds the right value, and writes nothing.
+    let (open, closed) = (TOGGLE(0, 0), TOGGLE(1, 1));
+    assert_eq!(verdict(TOGGLE, format!("0; {open}; 1; @2; joins; 1; 2; @1; {closed}")), "Stale");
+    assert_eq!(verdict(TOGGLE, format!("0; {open}; 1; {closed}; @2; joins; 1; 2")), "Shortfall");
+    // The zombie sets only one field.
+    let (all, partial) = (steps(FIELDS, ALL, 400), "table/0 key=all value.lock=level2 value.state");
+    let of_zombie = |state| verdict(FIELDS, format!("0; @2; joins; {all} @1; {partial}={state}"));
+    assert_eq!(of_zombie("open"), "Stale");
+    assert!(of_zombie("ajar").contains("Shortfall"));
+}

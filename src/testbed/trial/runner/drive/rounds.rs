@@ -19,6 +19,8 @@ const REACTION: Duration = Duration::from_secs(1);
 /// How long a program may make no progress before it gets fresh input anyway, which may be what it waits for. It is also
 /// the longest wait for a first commit: Kafka Connect's interval of one minute is the longest usual one.
 const PATIENCE: Duration = Duration::from_secs(62);
+/// The time without an input or an output after which a program is no longer expected to correct a value.
+const IDLE_AFTER: Duration = Duration::from_secs(10);
 
 /// The interval at which a program that refuses requests gets another.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -91,11 +93,12 @@ impl Driver<'_> {
             && self.unhealed(rounds.disturbed + CLUSTER_HEALS_WITHIN).is_none();
         let is_committed = || rounds.commits == Some(false) || progress.has_committed(machines);
         if nemesis.awaited_since(CaughtUp).is_some() {
-            // A step may still wait for the commit, and a replay may still correct a value, which is judged at the milestone.
-            // Fresh input would overwrite a value that is missing.
-            let is_over = is_restored
-                && (is_committed()
-                    || (!nemesis.is_armed() && self.host.deviations(self).is_empty()));
+            // A step may still wait for the commit. Fresh input would overwrite a value that is missing.
+            let is_over = is_restored && (!nemesis.is_armed() || is_committed());
+            // The values at the milestone are judged, and a replay may still correct one.
+            let active = progress.with_timelines(|it| it.work.last_input.max(it.work.last_output));
+            let is_idle = || now >= active + IDLE_AFTER && is_committed();
+            let is_over = is_over && (self.host.deviations(self).is_empty() || is_idle());
             let is_due = is_over || (is_silent && !self.is_short());
             return match is_due {
                 true if self.host.deviations(self).contains(&Deviation::Stale) => Next::End,
