@@ -12,7 +12,7 @@ use crate::{
         declared::{Declared, is_removal},
         doubtful::{Doubt, doubtful},
         kept,
-        ledger::Origin,
+        ledger::{Origin, Write},
         lost,
         shares::Withheld,
         spec::Destination,
@@ -89,6 +89,21 @@ impl Subject {
             (0..self.ledger.inputs.len()).rev().flat_map(|work| questions.of_waivers(work));
         all.any(|(_, question)| question.about == Some(Deviation::Shortfall))
             .then_some(Awaited::Asked)
+    }
+
+    /// True if an entry is left that the serial run removes without further input, and that would be a question.
+    pub(super) fn awaits_removal(&self, logs: &Logs) -> bool {
+        let is_left = |write: &Write| {
+            write.next.is_none()
+                && write.is_lasting()
+                && self.spec.emptied_at_once.contains(&write.output.destination)
+                && propose::looks_like_work(&write.output)
+        };
+        let remains = Remains { judge: &self.judge(), of: &self.name, logs };
+        self.ledger.writes.iter().any(is_left)
+            && doubtful(&remains, |topic| self.reads.contains(topic))
+                .iter()
+                .any(|(write, _)| is_left(write))
     }
 
     /// Returns the [findings](Self::findings) of all destinations, and then what their final totals may not show.

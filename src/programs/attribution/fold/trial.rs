@@ -205,6 +205,15 @@ impl Attribution {
         })
     }
 
+    /// True if a lock or a row of an outbox is left, whose removal by further input would hide that.
+    pub fn awaits_removal(&self, sends: &Sends) -> bool {
+        let logs = LazyCell::new(|| sends.lower_bound());
+        let mut subjects = self.subjects.iter();
+        subjects.any(|subject| {
+            !subject.spec.emptied_at_once.is_empty() && subject.awaits_removal(&logs)
+        })
+    }
+
     /// Returns what is missing so far, although no checker waits for it.
     pub fn awaited(&self, sends: &Sends) -> Option<Awaited> {
         let logs = &sends.lower_bound();

@@ -55,6 +55,7 @@ pub mod serial;
 pub mod shares;
 mod sources;
 pub mod spec;
+mod stale;
 pub mod template;
 pub mod texts;
 pub mod times;

@@ -39,6 +39,8 @@ pub struct Spec {
     pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
     /// The destinations from which the serial run removes all that it writes, such as an inbox or a table of locks.
     pub(crate) emptied: BTreeMap<Arc<str>, Destination>,
+    /// Those of them in which no entry waits for a later input, as the state of a saga does.
+    pub(crate) emptied_at_once: BTreeSet<Arc<str>>,
     /// The destinations that it writes only at its start, or by a timer.
     pub(crate) uncaused: BTreeMap<Arc<str>, Destination>,
     /// The layout of a batch at any other destination. Its fields have the types that they have in the inputs and outputs of the
@@ -216,6 +218,13 @@ impl Spec {
                     if !destination.templates.is_empty() {
                         spec.destinations.insert(output.clone(), destination);
                     } else if !destination.has_background {
+                        let entries = run.ledger.entries(output);
+                        let mut steps = entries.iter().flat_map(|writes| writes.windows(2));
+                        if steps
+                            .all(|pair| !pair[0].is_lasting() || pair[0].during == pair[1].during)
+                        {
+                            spec.emptied_at_once.insert(output.clone());
+                        }
                         spec.emptied.insert(output.clone(), destination);
                     } else {
                         spec.uncaused.insert(output.clone(), destination);

@@ -26,6 +26,7 @@ use crate::{
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
         spec::{Destination, Entry, Version},
+        stale,
         template::{
             Fields, Known, MASKED, contrast, differences, increment, number, quoted, read_value,
             words,
@@ -513,16 +514,12 @@ impl<'t> Totals<'t> {
     }
 
     fn compare_entries(&self, entries: &[Entry], excused: &BTreeSet<&Class>) -> Vec<Finding> {
-        let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
+        let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
         let (unspecified, mut findings) = (self.unspecified(), Vec::new());
         let (mut pairs, mut further) = self.pair(entries);
         if self.unusual().next().is_some() {
             pairs.retain(|(entry, found)| found.len() < entry.len() && self.is_apart(entry));
             further.clear();
-        }
-        if self.until.is_some() {
-            // A sweeper may yet remove a row of an outbox. The last comparison shows whether it has.
-            further.retain(|found| !found.last().is_some_and(|(write, _)| spec.must_remove(write)));
         }
         pairs.retain(|(entry, found)| last(found) != goal(entry));
         for (entry, found) in pairs {
@@ -565,7 +562,7 @@ impl<'t> Totals<'t> {
             }
             let finding = |how, mask| Finding::new(Some(how), &*what, write).unless_masked(mask);
             let Some(beyond) = self.beyond(entry, &found) else {
-                let deviations = self.deviations(entry, &found);
+                let deviations = stale::deviations(self.judge, destination, entry, &found);
                 findings.extend(deviations.iter().map(|how| finding(*how, Vec::clone(&added))));
                 if let (Some((write, Some(value))), Some(goal)) = (found.last(), goal(entry))
                     && deviations != [Deviation::Stale]
@@ -938,53 +935,6 @@ impl<'t> Totals<'t> {
                 difference.is_some_and(|difference| all.contains(&difference))
             })
         })
-    }
-
-    /// Says how any other final value of an entry is wrong.
-    fn deviations(&self, entry: &[Version], found: &Versions<'_>) -> Vec<Deviation> {
-        let Totals { judge, destination, .. } = *self;
-        let Some((write, value)) = found.last() else { return vec![Deviation::Shortfall] };
-        let input = |(by, _): &Version| Some(&judge.ledger.inputs[judge.work(by.as_ref()?)?]);
-        // A write may set only some fields of an entry.
-        let is_older = |version: &Version| match (*value, &version.1, goal(entry)) {
-            (Some(value), Some(older), Some(goal)) => {
-                differences(value, goal).iter().all(|name| older.get(*name) == value.get(*name))
-            }
-            (value, older, _) => value == older.as_ref(),
-        };
-        let is_by_program =
-            write.output.by != write.store || destination.is_topic || destination.is_local;
-        if !is_by_program
-            || !entry.iter().any(|version| input(version).is_some() && is_older(version))
-        {
-            return vec![Deviation::Shortfall];
-        }
-        // An entry may pass through its final value, so an equal one before the last input does not show the work on that.
-        let complete = entry.last().and_then(input).map(|input| input.event);
-        let is_late = |index: &usize| {
-            let late = found[*index].0;
-            // A send may take effect only after a later one.
-            let at = found[..*index].iter().fold(late.event, |at, (own, _)| at.max(own.event));
-            let receipts = entry.iter().filter_map(input).flat_map(|input| {
-                let own = input.receipts.iter().filter(|own| own.machine == late.output.by);
-                own.filter(|own| own.event < late.event).map(move |own| (input, own))
-            });
-            let last = receipts.max_by_key(|(_, own)| own.event);
-            Some(at) > complete
-                && last.is_some_and(|(input, own)| judge.ledger.is_zombie(input, own, at))
-        };
-        // If the entry would be right without the writes of zombies, they are duplicates that at-least-once delivery allows.
-        let of_owner = (0..found.len()).rfind(|index| !is_late(index));
-        if of_owner.is_some_and(|index| found[index].1 == goal(entry)) {
-            vec![Deviation::Stale]
-        } else if found
-            .iter()
-            .any(|(own, value)| *value == goal(entry) && Some(own.event) > complete)
-        {
-            vec![Deviation::Stale, Deviation::Shortfall]
-        } else {
-            vec![Deviation::Shortfall]
-        }
     }
 }
 

@@ -428,4 +428,37 @@ fn a_zombie_is_a_member_that_has_lost_its_partition_when_it_writes() {
     let of_zombie = |state| verdict(FIELDS, format!("0; @2; joins; {all} @1; {partial}={state}"));
     assert_eq!(of_zombie("open"), "Stale");
     assert!(of_zombie("ajar").contains("Shortfall"));
+    // The owner then sets the other field.
+    let (first, late) =
+        (steps(FIELDS, &ALL[..3], 400), "table/0 key=all value.lock=level1 value.state=open");
+    assert_eq!(
+        verdict(FIELDS, format!("0; @2; joins; {first} @1; {late}; @2; 3; {partial}=open")),
+        "Stale"
+    );
+    assert!(
+        verdict(FIELDS, format!("0; @2; joins; {first} {late}; 3; {partial}=open"))
+            .contains("Shortfall")
+    );
+}
+
+#[test]
+fn no_further_input_follows_while_an_entry_is_left_that_needs_none() {
+    let awaits = |lines: &str, program: Program, steps: &str| {
+        let plan = plan(&format!("[contract.billing]\n{lines}"));
+        let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+        apply(&plan, Some(&spec), steps).0.awaits_removal(&Sends::default())
+    };
+    let lock: Program = |record, _| {
+        format!("locks/{record} id=order-{record}; POST id=order-{record}; locks/{record}")
+    };
+    let left = "fault; 0; locks/0 id=order-0; POST id=order-0";
+    assert!(awaits("", lock, left));
+    assert!(!awaits("", lock, &format!("{left}; locks/0")));
+    assert!(!awaits("waive.'further writes to locks' = 'a test'", lock, left));
+    // The second record of a key ends its saga.
+    let saga: Program = |record, _| match record {
+        0 | 1 => format!("locks/{record} id=order-{record}; POST id=order-{record}"),
+        _ => format!("POST id=order-{record}; locks/{}", record % 2),
+    };
+    assert!(!awaits("", saga, left));
 }

@@ -18,6 +18,8 @@ pub(super) struct Attributor {
     last: Lock<Option<(Instant, Vec<Deviation>)>>,
     /// The same, of [`Self::awaited`].
     awaited: Lock<Option<(Instant, Option<Awaited>)>>,
+    /// The same, of [`Self::awaits_removal`].
+    removal: Lock<Option<(Instant, bool)>>,
     recorder: Recorder,
     plan: Arc<Plan>,
 }
@@ -34,6 +36,7 @@ impl Attributor {
             derived: Lock::default(),
             last: Lock::default(),
             awaited: Lock::default(),
+            removal: Lock::default(),
             recorder: recorder.clone(),
             plan: Arc::clone(plan),
         });
@@ -49,6 +52,13 @@ impl Attributor {
     /// See [`Attribution::inexact_total`].
     pub fn inexact_total(&self) -> Option<Arc<str>> {
         self.attribution.lock().inexact_total(&self.sends.lock())
+    }
+
+    /// See [`Attribution::awaits_removal`].
+    pub fn awaits_removal(&self, changed: Instant) -> bool {
+        cached(&self.removal, changed, || {
+            self.attribution.lock().awaits_removal(&self.sends.lock())
+        })
     }
 
     /// See [`Attribution::has_obscured_totals`].
@@ -83,7 +93,7 @@ fn cached<T: Clone>(
 impl Watcher for Attributor {
     fn observe(&self, event: &Event) {
         if self.sends.lock().observe(event) {
-            (*self.last.lock(), *self.awaited.lock()) = (None, None);
+            (*self.last.lock(), *self.awaited.lock(), *self.removal.lock()) = (None, None, None);
         }
         if let Some(observed) = Observation::of(event, &self.plan) {
             self.derived.lock().extend(self.attribution.lock().apply(&observed));

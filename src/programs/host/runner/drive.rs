@@ -196,6 +196,10 @@ impl Host for Real {
         self.with(driver).deviations()
     }
 
+    fn awaits_removal(&self, driver: &Driver<'_>) -> bool {
+        self.attributor.as_ref().is_some_and(|it| it.awaits_removal(self.with(driver).changed()))
+    }
+
     fn inexact_total(&self) -> Option<Arc<str>> {
         self.attributor.as_ref()?.inexact_total()
     }
@@ -421,10 +425,14 @@ impl Hosted<'_> {
 
     /// Returns how the totals differ from the serial runs so far.
     fn deviations(&self) -> Vec<Deviation> {
-        let changed = self.progress.with_timelines(|it| {
+        self.real.attributor.as_ref().map(|it| it.deviations(self.changed())).unwrap_or_default()
+    }
+
+    /// Returns the time of the last input or output.
+    fn changed(&self) -> Instant {
+        self.progress.with_timelines(|it| {
             let callers = it.requests.callers.values().map(|caller| caller.last_progress);
             callers.fold(it.work.last_input.max(it.work.last_output), Instant::max)
-        });
-        self.real.attributor.as_ref().map(|it| it.deviations(changed)).unwrap_or_default()
+        })
     }
 }

@@ -105,6 +105,11 @@ pub trait Host {
         Vec::new()
     }
 
+    /// True if an entry is left that a program should remove without further input, such as a lock.
+    fn awaits_removal(&self, driver: &Driver<'_>) -> bool {
+        false
+    }
+
     /// Returns an output whose totals could hide the damage of a further fault.
     fn inexact_total(&self) -> Option<Arc<str>> {
         None

@@ -85,6 +85,10 @@ impl Driver<'_> {
             self.host.record_hangs(self);
             return Next::End;
         }
+        // Further input might remove it in place of a sweeper. Unfinished work may need such input.
+        if self.host.awaits_removal(self) && self.is_done() {
+            return Next::Wait;
+        }
         let is_silent =
             progress.silence(now) >= PATIENCE.min(self.plan.idle_timeout().mul_f64(0.9));
         let is_restored = now >= rounds.disturbed + REACTION
