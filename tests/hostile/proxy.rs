@@ -106,7 +106,7 @@ async fn consume(fixture: &Fixture, env: &Env) {
 /// Forwards all connections, and corrupts the frames of the victims' connections.
 async fn run_proxy(env: Env, broker: Address, damaged: Arc<AtomicUsize>) {
     let mut listener = env.network.listen(Address::new("middle", 9092)).await.unwrap();
-    for number in 0.. {
+    for number in 0..=u64::MAX {
         let (client, peer) = listener.accept().await.unwrap();
         let Ok(server) = env.network.connect(broker.clone()).await else { continue };
         let harm = (peer.host == "victims").then(|| Arc::clone(&damaged));

@@ -52,7 +52,7 @@ impl Edit {
         if let Some((key, Item::Table(mut exercise))) =
             file.contains_table("exercise").then(|| file.remove_entry("exercise")).flatten()
         {
-            exercise.set_position(isize::MAX);
+            exercise.set_position(Some(isize::MAX));
             file.insert_formatted(&key, exercise.into());
         }
         Ok(file.to_string())

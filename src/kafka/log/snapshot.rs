@@ -51,10 +51,11 @@ pub(super) fn decode(bytes: &[u8]) -> Option<Vec<(ProducerId, ProducerEntry)>> {
     if entries.len() != count.checked_mul(ENTRY_LEN)? {
         return None;
     }
-    Some(entries.chunks_exact(ENTRY_LEN).map(decode_entry).collect())
+    Some(entries.as_chunks().0.iter().map(decode_entry).collect())
 }
 
-fn decode_entry(mut bytes: &[u8]) -> (ProducerId, ProducerEntry) {
+fn decode_entry(bytes: &[u8; ENTRY_LEN]) -> (ProducerId, ProducerEntry) {
+    let mut bytes = bytes.as_slice();
     let id = ProducerId(bytes.get_i64());
     let epoch = ProducerEpoch(bytes.get_i16());
     let last_sequence = Sequence(bytes.get_i32());

@@ -99,39 +99,48 @@ macro_rules! name {
 
 number!(
     /// `node.id` of a broker.
-    BrokerId, i32
+    BrokerId,
+    i32
 );
 number!(
     /// Position of a record in its partition, from 0; never reused within one leader epoch's history.
-    Offset, i64
+    Offset,
+    i64
 );
 number!(
     /// A partition's leader epoch, which increases with every leader change (KIP-101).
-    LeaderEpoch, i32
+    LeaderEpoch,
+    i32
 );
 number!(
     /// A broker's epoch: the offset of its latest registration in the metadata log; -1 if unknown.
-    BrokerEpoch, i64
+    BrokerEpoch,
+    i64
 );
 number!(
     /// The version of a partition's metadata, which the controller increments on every change.
-    PartitionEpoch, i32
+    PartitionEpoch,
+    i32
 );
 number!(
     /// Assigned by InitProducerId; -1 for a producer that is not idempotent.
-    ProducerId, i64
+    ProducerId,
+    i64
 );
 number!(
     /// The epoch of a producer id. Bumping it fences producers with an older one.
-    ProducerEpoch, i16
+    ProducerEpoch,
+    i16
 );
 number!(
     /// A record's sequence number for one producer id, epoch and partition. Wraps from `i32::MAX` to 0.
-    Sequence, i32
+    Sequence,
+    i32
 );
 number!(
     /// A consumer group's generation, which increases with every rebalance.
-    GenerationId, i32
+    GenerationId,
+    i32
 );
 name!(
     /// A topic's name.

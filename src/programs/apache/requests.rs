@@ -270,7 +270,7 @@ impl Requests {
             RequestContext::Vote(vote) => {
                 let topics = response.decode::<VoteResponse>()?.topics;
                 let is_granted = topics.first()?.partitions.first()?.vote_granted;
-                self.on_vote(Some(vote).filter(|_| is_granted))
+                self.on_vote(is_granted.then_some(vote))
             }
             RequestContext::Markers => rejections::of_markers(&response.decode()?)
                 .into_iter()

@@ -161,7 +161,8 @@ fn postgres(all: &[u8]) -> Option<Handshake> {
         return (bytes.len() < all.len()).then_some(Handshake { needs_tls: true, ..found });
     };
     let texts: Vec<_> = settings.split(|it| *it == 0).collect();
-    let get = |name: &str| text(texts.chunks_exact(2).find(|it| it[0] == name.as_bytes())?[1]);
+    let get =
+        |name: &str| text(texts.as_chunks::<2>().0.iter().find(|it| it[0] == name.as_bytes())?[1]);
     Some(Handshake { user: Some(get("user")?), database: get("database").or(get("user")), ..found })
 }
 

@@ -204,11 +204,12 @@ pub fn continuing(session: &mut Session<'_>) {
         [(member.clone(), 1), (member, 7), ("unknown".into(), 1), ("".into(), 1), ("".into(), -1)]
     {
         let mut commit = new.commit_offset("continuing", "continued", topic);
-        (commit.member_id, commit.generation_id) = (member, generation);
+        (commit.member_id, commit.generation_id_or_member_epoch) = (member, generation);
         session.call(3, &commit);
     }
     session.call(3, &new.commit_offset("continuing", "continued-none", topic));
-    let nowhere = new.commit_offset("nowhere", "continued", topic).with_generation_id(1);
+    let nowhere =
+        new.commit_offset("nowhere", "continued", topic).with_generation_id_or_member_epoch(1);
     for version in [3, 6] {
         session.call(version, &nowhere);
     }

@@ -217,6 +217,10 @@ fn success(index: i32, Written { info, .. }: &Written) -> PartitionProduceRespon
         .with_log_start_offset(info.log_start.0)
 }
 
+#[expect(
+    clippy::result_large_err,
+    reason = "the caller returns this response, whose size is the same on success"
+)]
 async fn append(
     services: &Services,
     call: &Call<'_>,

@@ -52,7 +52,6 @@ pub(crate) fn to_field(wait: Duration) -> i32 {
 
 #[cfg(test)]
 mod tests {
-    use kafka_protocol::messages::*;
     use retrial_protocol::message::encode_response;
 
     use super::*;

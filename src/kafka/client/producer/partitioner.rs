@@ -26,15 +26,14 @@ pub(super) fn murmur2(data: &[u8]) -> i32 {
 
     // Java's `length` is an int; a key longer than 2 GiB does not exist on the wire.
     let mut hash = SEED ^ data.len() as u32;
-    let mut words = data.chunks_exact(4);
-    for word in &mut words {
-        let mut k = u32::from_le_bytes(word.try_into().expect("chunks of four"));
+    let (words, tail) = data.as_chunks();
+    for word in words {
+        let mut k = u32::from_le_bytes(*word);
         k = k.wrapping_mul(M);
         k ^= k >> R;
         k = k.wrapping_mul(M);
         hash = hash.wrapping_mul(M) ^ k;
     }
-    let tail = words.remainder();
     if !tail.is_empty() {
         for (index, byte) in tail.iter().enumerate() {
             hash ^= u32::from(*byte) << (8 * index);

@@ -1,7 +1,5 @@
 //! When a flush is due, and what it covers.
 
-use retrial_env::Disk as _;
-
 use super::*;
 
 fn at(millis: u64) -> Instant {

@@ -103,8 +103,7 @@ impl InvariantChecker {
     pub fn committed(&mut self, node: BrokerId, to: Offset, log: &MemoryLog) {
         let to = index(to);
         let from = self.verified.insert(node, to).unwrap_or(0).min(to);
-        for offset in from..to {
-            let entry = log.entries[offset];
+        for (offset, &entry) in (from..to).zip(&log.entries[from..to]) {
             match self.committed.get(offset) {
                 None => {
                     self.committed.push(entry);

@@ -42,7 +42,7 @@ pub fn response(response: &Response) -> String {
         }
         Response::BeginQuorumEpoch(it) | Response::EndQuorumEpoch(it) => status(it),
         Response::Fetch(fetch) => {
-            let known = fetch.high_watermark.map_or(Offset(-1), |known| known);
+            let known = fetch.high_watermark.unwrap_or(Offset(-1));
             let shown = match &fetch.outcome {
                 FetchOutcome::Records(records) => format!("{} records", records.len() / 8),
                 FetchOutcome::Diverging(end) => format!("diverging at {end}"),

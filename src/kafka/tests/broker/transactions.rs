@@ -277,7 +277,7 @@ fn commit_offset(producer: Producer) -> TxnOffsetCommitRequest {
         .with_group_id(group("g"))
         .with_producer_id(WireProducerId(producer.id))
         .with_producer_epoch(producer.epoch)
-        .with_generation_id(-1)
+        .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic])
 }
 

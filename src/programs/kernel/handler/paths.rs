@@ -103,9 +103,10 @@ impl Kernel {
     fn text_of(&self, file: Emulated) -> String {
         match file {
             Emulated::Fixed(text) => text.into(),
-            Emulated::Hosts => self.machine.hosts.hosts_file(
-                Some(&*self.machine.host).filter(|_| self.reporter.observer.fails_lookups()),
-            ),
+            Emulated::Hosts => self
+                .machine
+                .hosts
+                .hosts_file(self.reporter.observer.fails_lookups().then_some(&*self.machine.host)),
             Emulated::Process(name) => self.paths().proc_file(name),
         }
     }

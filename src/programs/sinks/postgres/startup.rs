@@ -34,7 +34,8 @@ pub(super) async fn read(
     // A `CancelRequest` has another version.
     if let [0, 3, _, _, settings @ .., 0] = &body[..] {
         let texts: Vec<_> = settings.split(|it| *it == 0).map(String::from_utf8_lossy).collect();
-        let get = |name| texts.chunks_exact(2).find(|it| it[0] == name && !it[1].is_empty());
+        let get =
+            |name| texts.as_chunks::<2>().0.iter().find(|it| it[0] == name && !it[1].is_empty());
         user = get("user").map(|it| it[1].to_string());
         // Physical replication ignores the database.
         if get("replication").is_none_or(|it| !["true", "on", "yes", "1"].contains(&&*it[1])) {

@@ -351,9 +351,11 @@ fn content(decoder: &mut Decoder, value: &Value, edit: &Edit) -> Content {
     };
     match &words[..] {
         [member] => _ = decoder.bytes(Field::VALUE, member),
-        pairs => {
-            pairs.chunks_exact(2).for_each(|pair| _ = decoder.bytes(&field(&pair[0]), &pair[1]))
-        }
+        pairs => pairs
+            .as_chunks::<2>()
+            .0
+            .iter()
+            .for_each(|pair| _ = decoder.bytes(&field(&pair[0]), &pair[1])),
     }
     match (edit.kind, value.items.get(item).map(|it| String::from_utf8_lossy(it))) {
         (Kind::SortedSet, Some(score)) => decoder.scalar("score", &score).finish(),

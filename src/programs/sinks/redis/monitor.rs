@@ -157,9 +157,9 @@ impl Monitor {
             ("publish" | "spublish", [channel, rest @ ..]) => {
                 self.writes.push(write(channel, rest))
             }
-            ("mset", _) => {
-                self.writes.extend(arguments.chunks_exact(2).map(|it| write(&it[0], &it[1..])))
-            }
+            ("mset", _) => self
+                .writes
+                .extend(arguments.as_chunks::<2>().0.iter().map(|it| write(&it[0], &it[1..]))),
             (_, [_, rest @ ..]) => {
                 let keys = self.written_keys(command).await?;
                 let rest = if keys.len() == 1 { rest } else { &[] };

@@ -1,6 +1,6 @@
 //! Decodes a mail.
 
-use mail_parser::{MessageParser, MimeHeaders as _, PartType};
+use mail_parser::{Message, MessageParser, MessageRef, PartKind};
 use retrial_history::Content;
 
 use crate::content::Decoder;
@@ -21,31 +21,34 @@ impl Mail {
         for recipient in recipients {
             decoder.scalar("to", recipient);
         }
-        let message = MessageParser::default().parse(&self.data).unwrap_or_default();
-        if let Some(subject) = message.parts.first().and_then(|_| message.subject()) {
+        let message = MessageParser::default().parse(&self.data);
+        let root = message.as_ref().map(Message::root);
+        let subject = root.and_then(|root| root.subject()).filter(|subject| !subject.is_empty());
+        if let Some(subject) = subject {
             decoder.scalar("subject", subject);
         }
-        let parts = message.parts.iter().filter(|it| !it.contents().is_empty());
-        let parts: Vec<_> = parts.filter(|it| !matches!(it.body, PartType::Multipart(_))).collect();
+        let parts = root.iter().flat_map(MessageRef::parts);
+        let parts =
+            Vec::from_iter(parts.filter(|part| !part.is_multipart() && part.decoded_len() > 0));
         for part in &parts {
-            match (part.attachment_name(), &part.body) {
-                (None, PartType::Text(text)) => decoder.text("body", text.trim()),
+            match (part.attachment_name(), part.kind(), part.text()) {
+                (None, PartKind::Text, Some(text)) => decoder.text("body", text.trim()),
                 // A time within a tag must not mask the markup around it.
-                (None, PartType::Html(html)) => {
+                (None, PartKind::Html, Some(html)) => {
                     decoder.scalar("html", &html.replace(['<', '>'], " "))
                 }
-                (name, _) => decoder
+                (name, ..) => decoder
                     .scalar("filename", name.unwrap_or_default())
-                    .bytes("attachment", part.contents()),
+                    .bytes("attachment", &part.decoded()),
             };
         }
         // Some programs send bare text, without any header.
-        if parts.is_empty() && (message.parts.is_empty() || message.subject().is_none()) {
+        if parts.is_empty() && subject.is_none() {
             decoder.bytes("body", self.data.trim_ascii());
         }
         decoder.scalar("from", &self.sender).incidental(true);
-        for (name, value) in message.parts.iter().take(1).flat_map(|_| message.headers_raw()) {
-            decoder.header(&name.to_lowercase(), value.trim().as_bytes());
+        for header in root.iter().flat_map(MessageRef::headers) {
+            decoder.header(&header.raw_name().to_lowercase(), header.raw_value().trim_ascii());
         }
         decoder.finish()
     }

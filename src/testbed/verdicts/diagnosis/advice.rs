@@ -58,9 +58,9 @@ impl<'a> Seen<'_, 'a> {
                 "Find the path that writes this only after a fault. If it is intended, `mask` the \
                  field that differs, or `waive` \"further writes to OUTPUT\" in the contract.",
             ),
-            OutputDiffers if self.is_stateful() && self.attempts() == 0 => Some(
+            OutputDiffers if self.is_stateful() && self.attempts() == 0 => self.has_taken_over().then_some(
                 "This value depends on earlier records. Keep that state where it survives a restart and a rebalance.",
-            ).filter(|_| self.has_taken_over()),
+            ),
             ReprocessedAfterRebalance if self.is("reordered") => Some(STOP_WORK),
             ResponseLost if self.writes().any(|write| case.history.setup.servers.contains(&write.node)) => Some(
                 "Make the write idempotent, such as with a unique key: a commit without a response may have succeeded.",

@@ -273,7 +273,7 @@ fn offset_commit(
         .with_group_id(text(group.group.as_str()).into())
         .with_producer_id(id)
         .with_producer_epoch(epoch)
-        .with_generation_id(group.generation.0)
+        .with_generation_id_or_member_epoch(group.generation.0)
         .with_member_id(text(group.member.as_str()))
         .with_group_instance_id(group.instance.clone().map(StrBytes::from_string))
         .with_topics(topics.collect())

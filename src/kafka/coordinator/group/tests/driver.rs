@@ -345,7 +345,7 @@ pub fn in_transaction(commit: OffsetCommitRequest, producer: i64) -> TxnOffsetCo
     TxnOffsetCommitRequest::default()
         .with_producer_id(producer.into())
         .with_group_id(commit.group_id)
-        .with_generation_id(commit.generation_id_or_member_epoch)
+        .with_generation_id_or_member_epoch(commit.generation_id_or_member_epoch)
         .with_member_id(commit.member_id)
         .with_group_instance_id(commit.group_instance_id)
         .with_topics(commit.topics.into_iter().map(topic).collect())
