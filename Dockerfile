@@ -7,10 +7,10 @@
 # Build for the host's own processor: emulators do not provide seccomp and ptrace.
 #
 # The program under test runs in this container, so the image needs its runtime. The default is Python; any base with
-# glibc 2.36 or newer works, for example `--build-arg BASE=node:22-bookworm-slim`.
-ARG BASE=python:3.11-slim-bookworm
+# glibc 2.36 or newer works, for example `--build-arg BASE=node:26-bookworm-slim`.
+ARG BASE=python:3.14-slim-bookworm
 
-FROM rust:1-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 # The binary embeds scenarios/lessons and scenarios/exercises, so .dockerignore must not exclude them.
 COPY . .

@@ -28,7 +28,7 @@ const LESSONS: [&str; 5] = [
 
 fn install() {
     let release = Release::prepare(RELEASE, &|what| eprintln!("{what}"));
-    require("Java 17 with Maven, to download Apache Kafka", release);
+    require("Java 25 with Maven, to download Apache Kafka", release);
 }
 
 fn run(lesson: &str) -> Trial {

@@ -141,7 +141,7 @@ fn the_java_producer_uses_a_sequence_number_twice() {
 fn run_found(directory: &str, seeds: &str) {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/found");
     let found = Example { directory: directory.into(), command: "mvn -q package".into() };
-    let directory = require("Java 17 with Maven", prepare(&home, &found));
+    let directory = require("Java 25 with Maven", prepare(&home, &found));
     run_scenarios(&directory, seeds).unwrap_or_else(|printed| panic!("\n{printed}"));
 }
 

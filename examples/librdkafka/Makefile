@@ -1,4 +1,4 @@
-CFLAGS = -O2 -Wall
+CFLAGS = -std=gnu23 -O2 -Wall
 LDLIBS = -lrdkafka
 
 all: bin/shop bin/shop_again

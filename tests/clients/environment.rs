@@ -66,7 +66,7 @@ pub(crate) fn java_client() -> PathBuf {
         let jars = directory.join("*");
         run(Command::new("javac").arg("-cp").arg(jars).arg("-d").arg(directory).args(&programs))
     });
-    require("Java 17 with Maven, and access to Maven Central", compiled)
+    require("Java 25 with Maven, and access to Maven Central", compiled)
 }
 
 /// Returns the installed kcat, Debian's or another one.

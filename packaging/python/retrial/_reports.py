@@ -1,7 +1,5 @@
 """The results of the binary, as its JSON has them. The crate retrial-harness documents each field."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, fields
 from typing import Any, Literal, TypeVar
 

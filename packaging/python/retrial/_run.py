@@ -1,7 +1,5 @@
 """Starts the binary, and turns its result into that of a test."""
 
-from __future__ import annotations
-
 import atexit
 import json
 import os
@@ -13,11 +11,11 @@ import tempfile
 from collections.abc import Sequence
 from importlib import metadata
 from pathlib import Path
-from typing import Any, Union
+from typing import Any
 
 from ._reports import CheckReport, RetrialError, ScenarioReport
 
-StrPath = Union[str, "os.PathLike[str]"]
+type StrPath = str | os.PathLike[str]
 
 # pytest leaves this module's frames out of its tracebacks.
 __tracebackhide__ = True

@@ -1,6 +1,6 @@
 module example/billing
 
-go 1.24
+go 1.27
 
 require github.com/segmentio/kafka-go v0.4.51
 
