@@ -85,7 +85,7 @@ impl<'a> Session<'a> {
     /// Sends a request in every version that supports its fields. Versions with identical responses share a line.
     pub fn call_all_versions<R: Printable>(&mut self, request: &R) -> R::Response {
         let (mut responses, mut last) = (Vec::<(i16, i16, String)>::new(), R::Response::default());
-        for version in R::VERSIONS.min..=R::newest_version() {
+        for version in R::VERSIONS.min..=R::VERSIONS.max {
             let mut frame = bytes::BytesMut::new();
             if request.write(&mut frame, version).is_err() {
                 continue;

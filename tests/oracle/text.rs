@@ -4,8 +4,6 @@
 
 use std::{fmt::Debug, iter::Peekable, str::Chars};
 
-use uuid::Uuid;
-
 use super::batches;
 use super::names::{self, Names};
 
@@ -191,24 +189,11 @@ fn fields(text: &mut Text<'_>) -> Vec<(String, Value)> {
             name.push(letter);
         }
         assert!(take_if(text, ':') && take_if(text, ' '), "a value after `{name}`");
-        let value = value(text);
-        match topic_id(&value).filter(|_| name == "unknown_tagged_fields") {
-            Some(id) => fields.push(("topic_id".into(), Value::Atom(id))),
-            None => fields.push((name, value)),
-        }
+        fields.push((name, value(text)));
         take_if(text, ',');
         take_if(text, ' ');
     }
     fields
-}
-
-/// Returns the id of a topic, which some types of `kafka-protocol` have among their tagged fields.
-fn topic_id(tagged: &Value) -> Option<String> {
-    let Value::List(values) = tagged else { return None };
-    values.iter().find_map(|value| match value {
-        Value::Bytes(id) => Uuid::from_slice(id).ok().map(|id| id.to_string()),
-        _ => None,
-    })
 }
 
 /// Returns a string with its quotes and escapes.

@@ -18,8 +18,7 @@ pub fn encode(message: &impl Encodable, frame: &mut BytesMut, version: i16) -> R
     message.encode(frame, version).map_err(|error| error.to_string())
 }
 
-/// Invokes a macro with the list of rare requests and their responses. A message with versions newer than
-/// `kafka-protocol` knows is followed by their layouts in brackets, for `retrial-protocol`.
+/// Invokes a macro with the list of rare requests and their responses.
 #[macro_export]
 macro_rules! rare_messages {
     ($macro:ident) => {
@@ -44,7 +43,7 @@ macro_rules! rare_messages {
             CreatePartitionsRequest CreatePartitionsResponse
             CreateTopicsRequest CreateTopicsResponse
             DeleteAclsRequest DeleteAclsResponse
-            DeleteGroupsRequest[SAME] DeleteGroupsResponse[DELETE_GROUPS_RESPONSE]
+            DeleteGroupsRequest DeleteGroupsResponse
             DeleteRecordsRequest DeleteRecordsResponse
             DeleteShareGroupOffsetsRequest DeleteShareGroupOffsetsResponse
             DeleteShareGroupStateRequest DeleteShareGroupStateResponse
@@ -54,10 +53,10 @@ macro_rules! rare_messages {
             DescribeClusterRequest DescribeClusterResponse
             DescribeConfigsRequest DescribeConfigsResponse
             DescribeGroupsRequest DescribeGroupsResponse
-            DescribeLogDirsRequest[SAME] DescribeLogDirsResponse[DESCRIBE_LOG_DIRS_RESPONSE]
+            DescribeLogDirsRequest DescribeLogDirsResponse
             DescribeProducersRequest DescribeProducersResponse
             DescribeQuorumRequest DescribeQuorumResponse
-            DescribeShareGroupOffsetsRequest[SAME] DescribeShareGroupOffsetsResponse[SHARE_OFFSETS_RESPONSE]
+            DescribeShareGroupOffsetsRequest DescribeShareGroupOffsetsResponse
             DescribeTopicPartitionsRequest DescribeTopicPartitionsResponse
             DescribeTransactionsRequest DescribeTransactionsResponse
             DescribeUserScramCredentialsRequest DescribeUserScramCredentialsResponse
@@ -74,32 +73,32 @@ macro_rules! rare_messages {
             LeaveGroupRequest LeaveGroupResponse
             ListConfigResourcesRequest ListConfigResourcesResponse
             ListGroupsRequest ListGroupsResponse
-            ListOffsetsRequest[SAME] ListOffsetsResponse[SAME]
+            ListOffsetsRequest ListOffsetsResponse
             ListPartitionReassignmentsRequest ListPartitionReassignmentsResponse
             ListTransactionsRequest ListTransactionsResponse
             OffsetDeleteRequest OffsetDeleteResponse
-            OffsetFetchRequest[OFFSET_FETCH_REQUEST] OffsetFetchResponse
+            OffsetFetchRequest OffsetFetchResponse
             OffsetForLeaderEpochRequest OffsetForLeaderEpochResponse
             ReadShareGroupStateRequest ReadShareGroupStateResponse
-            ReadShareGroupStateSummaryRequest[SAME] ReadShareGroupStateSummaryResponse[SHARE_SUMMARY_RESPONSE]
+            ReadShareGroupStateSummaryRequest ReadShareGroupStateSummaryResponse
             SaslAuthenticateRequest SaslAuthenticateResponse
             SaslHandshakeRequest SaslHandshakeResponse
-            ShareAcknowledgeRequest[SHARE_ACKNOWLEDGE_REQUEST] ShareAcknowledgeResponse[SHARE_ACKNOWLEDGE_RESPONSE]
-            ShareFetchRequest[SHARE_FETCH_REQUEST] ShareFetchResponse[SAME]
+            ShareAcknowledgeRequest ShareAcknowledgeResponse
+            ShareFetchRequest ShareFetchResponse
             ShareGroupDescribeRequest ShareGroupDescribeResponse
             ShareGroupHeartbeatRequest ShareGroupHeartbeatResponse
             SyncGroupRequest SyncGroupResponse
             UnregisterBrokerRequest UnregisterBrokerResponse
             UpdateFeaturesRequest UpdateFeaturesResponse
             VoteRequest VoteResponse
-            WriteShareGroupStateRequest[WRITE_SHARE_STATE_REQUEST] WriteShareGroupStateResponse[SAME]
-            WriteTxnMarkersRequest[WRITE_TXN_MARKERS_REQUEST] WriteTxnMarkersResponse[SAME]
+            WriteShareGroupStateRequest WriteShareGroupStateResponse
+            WriteTxnMarkersRequest WriteTxnMarkersResponse
         }
     };
 }
 
 macro_rules! implement {
-    ($trait:ident: $($message:ident $([$($layout:ident)*])?)*) => {
+    ($trait:ident: $($message:ident)*) => {
         $(
             impl $trait for $message {
                 fn decode(body: &mut Bytes, version: i16, is_flexible: bool) -> Result<Self, String> {

@@ -11,12 +11,8 @@ use kafka_protocol::{
 // Generic functions, which are compiled and optimised in this crate.
 use retrial_messages::{self as frequent, Rare};
 
-use crate::later_versions::{self as later, LaterVersions};
-
 /// A message that can be encoded and decoded.
 pub trait Codec: Message {
-    /// Returns the latest supported version, which can exceed `Message::VERSIONS` of `kafka-protocol`.
-    fn newest_version() -> i16;
     /// Decodes the message from the front of `body`. Fails if it is malformed or the version is unsupported.
     fn read(body: &mut Bytes, version: i16) -> Result<Self, String>;
     /// Appends the message to `frame` in the given version.
@@ -28,59 +24,42 @@ pub trait Request: protocol::Request<Response: Codec> + Codec {}
 
 impl<R: protocol::Request<Response: Codec> + Codec> Request for R {}
 
-/// Implements [`Codec`]. `$is_flexible` selects the versions with compact lengths (KIP-482). The layouts describe the
-/// versions that `kafka-protocol` lacks.
+/// Implements [`Codec`]. `$is_flexible` selects the versions with compact lengths (KIP-482).
 macro_rules! codec {
-    ($how:ident $message:ident, $is_flexible:expr, [$($layout:ident)*]) => {
-        const _: () = {
-            const LATER: LaterVersions = LaterVersions {
-                last_known: <$message as Message>::VERSIONS.max,
-                layouts: &[$(later::$layout)*],
-            };
-
-            impl Codec for $message {
-                fn newest_version() -> i16 {
-                    LATER.newest()
-                }
-
-                fn read(body: &mut Bytes, version: i16) -> Result<Self, String> {
-                    LATER.before_reading(body, version)?;
-                    $how::decode(body, LATER.known(version), $is_flexible(version))
-                }
-
-                fn write(&self, frame: &mut BytesMut, version: i16) -> Result<(), String> {
-                    let begin = frame.len();
-                    $how::encode(self, frame, LATER.known(version))?;
-                    LATER.after_writing(frame, begin, version);
-                    Ok(())
-                }
+    ($how:ident $message:ident, $is_flexible:expr) => {
+        impl Codec for $message {
+            fn read(body: &mut Bytes, version: i16) -> Result<Self, String> {
+                $how::decode(body, version, $is_flexible(version))
             }
-        };
+
+            fn write(&self, frame: &mut BytesMut, version: i16) -> Result<(), String> {
+                $how::encode(self, frame, version)
+            }
+        }
     };
 }
 
-/// Implements the codecs of requests and their responses. A message with later versions has their layouts after its
-/// name.
+/// Implements the codecs of requests and their responses.
 macro_rules! codecs {
-    ($how:ident: $($request:ident $([$($req:ident)*])? $response:ident $([$($resp:ident)*])?)*) => {
+    ($how:ident: $($request:ident $response:ident)*) => {
         $(
-            codec!($how $request, |version| $request::header_version(version) >= 2, [$($($req)*)?]);
-            codec!($how $response, |version| $response::header_version(version) >= 1, [$($($resp)*)?]);
+            codec!($how $request, |version| $request::header_version(version) >= 2);
+            codec!($how $response, |version| $response::header_version(version) >= 1);
         )*
     };
 }
 
-codec!(frequent ConsumerProtocolAssignment, |_| false, []);
-codec!(frequent ConsumerProtocolSubscription, |_| false, []);
+codec!(frequent ConsumerProtocolAssignment, |_| false);
+codec!(frequent ConsumerProtocolSubscription, |_| false);
 
 codecs! { frequent:
-    ApiVersionsRequest[API_VERSIONS_REQUEST] ApiVersionsResponse[SAME]
+    ApiVersionsRequest ApiVersionsResponse
     FetchRequest FetchResponse
     HeartbeatRequest HeartbeatResponse
     MetadataRequest MetadataResponse
-    OffsetCommitRequest[OFFSET_COMMIT_REQUEST] OffsetCommitResponse
+    OffsetCommitRequest OffsetCommitResponse
     ProduceRequest ProduceResponse
-    TxnOffsetCommitRequest[TXN_OFFSET_COMMIT_REQUEST] TxnOffsetCommitResponse[TXN_OFFSET_COMMIT_RESPONSE]
+    TxnOffsetCommitRequest TxnOffsetCommitResponse
 }
 
 retrial_messages::rare_messages!(codecs);

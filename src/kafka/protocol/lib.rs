@@ -9,7 +9,6 @@
 //! | [`frame`] | length-prefixed frames on a byte stream |
 //! | [`message`] | request and response headers; encoding and decoding whole messages |
 //! | [`codecs`] | non-generic codecs for all messages |
-//! | [`later_versions`] | message versions newer than `kafka-protocol` knows |
 //! | [`fetch_response`] | Fetch responses with gaps for zero-copy records |
 //! | [`batch`] | record batches: building, parsing, compression and compaction |
 //! | [`exception`] | the Java client's exception name for each error code |
@@ -20,7 +19,6 @@ pub mod codecs;
 pub mod exception;
 pub mod fetch_response;
 pub mod frame;
-pub mod later_versions;
 pub mod message;
 pub mod unsigned_varint;
 

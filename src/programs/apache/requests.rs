@@ -20,7 +20,6 @@ use retrial_history::NodeName;
 use retrial_protocol::{
     batch::Batches,
     codecs::Codec,
-    later_versions::topic_id,
     message::{RequestHead, decode_request, decode_response},
 };
 use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition, node_id};
@@ -599,9 +598,11 @@ impl Requests {
                 let request: OffsetCommitRequest = decode_request(frame, version).ok()?;
                 for topic in &request.topics {
                     for one in &topic.partitions {
-                        let id = topic_id(&topic.unknown_tagged_fields);
-                        let partition =
-                            self.metadata.partition(&topic.name, id, one.partition_index);
+                        let partition = self.metadata.partition(
+                            &topic.name,
+                            topic.topic_id,
+                            one.partition_index,
+                        );
                         let offset = Offset(one.committed_offset);
                         self.add_commit(request_id, client, &request.group_id, partition, offset);
                     }

@@ -5,7 +5,7 @@ use kafka_protocol::messages::{
     OffsetFetchRequest, OffsetFetchResponse, OffsetForLeaderEpochResponse,
 };
 use retrial_history::{ClientEvent, CommitKind, Outcome, PartitionOffset, PositionReason};
-use retrial_protocol::{ResponseError, later_versions::topic_id};
+use retrial_protocol::ResponseError;
 use retrial_types::{Offset, TopicPartition};
 
 use crate::wire::{Origin, RequestContext, Wire, outcome};
@@ -36,13 +36,9 @@ impl Wire {
     ) -> RequestContext {
         let mut offsets = Vec::new();
         for topic in &request.topics {
-            let id = if topic.name.is_empty() {
-                topic_id(&topic.unknown_tagged_fields)
-            } else {
-                topic.topic_id
-            };
             for one in &topic.partitions {
-                let partition = self.topics.partition(&topic.name, id, one.partition_index);
+                let partition =
+                    self.topics.partition(&topic.name, topic.topic_id, one.partition_index);
                 let offset = Offset(one.committed_offset);
                 offsets.extend(partition.map(|partition| PartitionOffset { partition, offset }));
             }

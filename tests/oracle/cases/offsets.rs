@@ -13,7 +13,6 @@ use kafka_protocol::{
     protocol::StrBytes,
 };
 
-use retrial_protocol::later_versions::with_topic_id;
 use uuid::Uuid;
 
 use super::groups::{half_joined, member_of};
@@ -36,7 +35,7 @@ pub fn commit(session: &mut Session<'_>) {
     let id = session.topic("committed", 2, &[]);
     // Each version has either the name of a topic or its id.
     let by_id = |mut commit: OffsetCommitRequest| {
-        commit.topics[0].unknown_tagged_fields = with_topic_id(id);
+        commit.topics[0].topic_id = id;
         commit
     };
     session.about("without members");
@@ -93,12 +92,10 @@ fn fetch(session: &mut Session<'_>, id: Uuid) {
     let topic = message!(OffsetFetchRequestTopics {
         name: "committed",
         partition_indexes: [0, 1, 7],
-        unknown_tagged_fields: with_topic_id(id)
+        topic_id: id
     });
-    let unknown = message!(OffsetFetchRequestTopics {
-        partition_indexes: [0],
-        unknown_tagged_fields: with_topic_id(Uuid::from_u128(7))
-    });
+    let unknown =
+        message!(OffsetFetchRequestTopics { partition_indexes: [0], topic_id: Uuid::from_u128(7) });
     let group =
         message!(OffsetFetchRequestGroup { group_id: "simple", topics: [topic.clone(), unknown] });
     session.call(10, &message!(OffsetFetchRequest { groups: [group] }));

@@ -17,9 +17,6 @@ use kafka_protocol::messages::{
     share_fetch_request::{self, FetchPartition, FetchTopic},
     *,
 };
-use retrial_protocol::later_versions::{
-    ACQUIRE_MODE, COMPLETE_COUNT, IS_RENEWAL, LAG, LOCK_TIMEOUT,
-};
 use uuid::Uuid;
 
 use super::{
@@ -80,10 +77,7 @@ fn offsets_of(group_id: &'static str) -> DescribeShareGroupOffsetsRequest {
 }
 
 fn show_offsets(session: &mut Session<'_>, group: &'static str) {
-    let response = session.call(1, &offsets_of(group));
-    for data in response.groups[0].topics.iter().flat_map(|topic| &topic.partitions) {
-        session.note(&format!("  lag {:?}", LAG.get(&data.unknown_tagged_fields)));
-    }
+    session.call(1, &offsets_of(group));
 }
 
 pub fn members(session: &mut Session<'_>) {
@@ -237,7 +231,7 @@ pub fn deliveries(session: &mut Session<'_>) {
     one.epoch = 0;
     session.about("whole batches, or as many records as the member asks for");
     session.call(1, &one.fetch(1).with_max_wait_ms(10_000));
-    session.call(2, &two.fetch(1).with_unknown_tagged_fields(ACQUIRE_MODE.of(1)));
+    session.call(2, &two.fetch(1).with_share_acquire_mode(1));
     session.about("acknowledgements that are refused");
     session.call(1, &two.say((0, 2), &[ACCEPT]));
     session.call(1, &one.say((0, 2), &[ACCEPT, ACCEPT]));
@@ -246,9 +240,8 @@ pub fn deliveries(session: &mut Session<'_>) {
     session.call(1, &one.say((0, 0), &[ACCEPT]).with_share_session_epoch(77));
     one.epoch -= 1;
     session.about("renew, accept, release and reject");
-    let renew = one.say((0, 2), &[RENEW]).with_unknown_tagged_fields(IS_RENEWAL.of(1));
-    let response = session.call(2, &renew);
-    session.note(&format!("  lock {:?}", LOCK_TIMEOUT.get(&response.unknown_tagged_fields)));
+    let renew = one.say((0, 2), &[RENEW]).with_is_renew_ack(true);
+    session.call(2, &renew);
     session.call(1, &one.say((0, 2), &[ACCEPT, RELEASE, REJECT]));
     show_offsets(session, "workers");
     session.call(1, &one.say((0, 0), &[ACCEPT]));
@@ -322,12 +315,10 @@ pub fn state(session: &mut Session<'_>) {
     session.call(0, &write(5, 3, 2, vec![batch(2, 9, 0, 1), batch(12, 13, 2, 1)]));
     let mut later =
         write(5, 3, 4, vec![batch(5, 6, 2, 1), batch(8, 10, 0, 2), batch(13, 13, 0, 1)]);
-    later.topics[0].partitions[0].unknown_tagged_fields = COMPLETE_COUNT.of(4);
+    later.topics[0].partitions[0].delivery_complete_count = 4;
     session.call(1, &later);
     session.call(0, &read(3));
-    let response = session.call(1, &summary);
-    let complete = COMPLETE_COUNT.get(&response.results[0].partitions[0].unknown_tagged_fields);
-    session.note(&format!("  complete {complete:?}"));
+    session.call(1, &summary);
     session.about("old epochs");
     session.call(0, &read(2));
     session.call(0, &write(5, 2, 4, Vec::new()));

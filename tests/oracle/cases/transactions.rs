@@ -14,7 +14,6 @@ use kafka_protocol::messages::{
     write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic},
 };
 use retrial_protocol::batch::{BatchOptions, Compression};
-use retrial_protocol::later_versions::with_topic_id;
 use retrial_types::{ProducerEpoch, ProducerId, Sequence};
 use uuid::Uuid;
 
@@ -89,7 +88,7 @@ impl Producer {
         let topic = message!(TxnOffsetCommitRequestTopic {
             name: topic,
             partitions: [partition],
-            unknown_tagged_fields: with_topic_id(id)
+            topic_id: id
         });
         message!(TxnOffsetCommitRequest {
             transactional_id: self.name,

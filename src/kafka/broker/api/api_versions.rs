@@ -6,7 +6,6 @@
 //! The response also lists the features that this node supports and the cluster's finalized feature levels.
 
 use kafka_protocol::messages::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
-use retrial_protocol::later_versions::intended_node;
 
 use crate::{api::prelude::*, config::NodeConfig, metadata::features::supported_features};
 
@@ -72,11 +71,11 @@ fn check_intended_node(
     node: &NodeConfig,
     request: &ApiVersionsRequest,
 ) -> Result<(), ResponseError> {
-    match intended_node(&request.unknown_tagged_fields) {
-        None | Some((None, -1)) => Ok(()),
-        Some((None, _) | (Some(_), -1)) => Err(ResponseError::InvalidRequest),
-        Some((Some(cluster), id)) if cluster == node.cluster_id && id == node.broker_id.0 => Ok(()),
-        Some(_) => Err(ResponseError::RebootstrapRequired),
+    match (request.cluster_id.as_deref(), request.node_id) {
+        (None, -1) => Ok(()),
+        (None, _) | (Some(_), -1) => Err(ResponseError::InvalidRequest),
+        (Some(cluster), id) if *cluster == *node.cluster_id && id == node.broker_id.0 => Ok(()),
+        _ => Err(ResponseError::RebootstrapRequired),
     }
 }
 

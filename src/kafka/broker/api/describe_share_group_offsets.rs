@@ -15,7 +15,6 @@ use retrial_coordinator::{
     records::consumer::Partitions,
     share::{ShareState, StateOperation},
 };
-use retrial_protocol::later_versions::LAG;
 
 use crate::api::{prelude::*, shares};
 use crate::share::{messages::fields, reading::latest};
@@ -68,8 +67,7 @@ async fn describe(
                     data.leader_epoch = state.leader_epoch;
                     let id = TopicPartition::new(topic_name.as_str(), data.partition_index);
                     if call.version() >= 1 {
-                        data.unknown_tagged_fields =
-                            LAG.of(lag(services, &id, &state).await.unwrap_or(-1));
+                        data.lag = lag(services, &id, &state).await.unwrap_or(-1);
                     }
                 }
                 Err(rejection) => (data.error_code, data.error_message) = fields(&rejection),

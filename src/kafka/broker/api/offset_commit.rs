@@ -4,7 +4,6 @@ use kafka_protocol::messages::{
     offset_commit_request::OffsetCommitRequestTopic,
     offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic},
 };
-use retrial_protocol::later_versions::topic_id;
 
 use crate::api::{prelude::*, services::name_by_id};
 
@@ -18,7 +17,6 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResul
     let image = services.metadata.applied_image();
     let by_id = call.version() >= TOPIC_IDS_SINCE;
     for topic in body.topics.iter_mut().filter(|_| by_id) {
-        topic.topic_id = topic_id(&topic.unknown_tagged_fields);
         name_by_id(&image, topic.topic_id, &mut topic.name);
     }
     if let Err(code) = call.check(Operation::Read, Resource::Group(&body.group_id)) {

@@ -12,7 +12,6 @@ use kafka_protocol::messages::{
     },
 };
 use retrial_coordinator::{Request, group::OffsetsVisible, transaction::OffsetFetch};
-use retrial_protocol::later_versions::topic_id;
 
 use crate::api::{prelude::*, services::name_by_id};
 
@@ -96,7 +95,6 @@ fn take_unknown(
     topics: &mut Vec<OffsetFetchRequestTopics>,
 ) -> Vec<OffsetFetchResponseTopics> {
     for topic in topics.iter_mut() {
-        topic.topic_id = topic_id(&topic.unknown_tagged_fields);
         name_by_id(image, topic.topic_id, &mut topic.name);
     }
     let unknown = topics.extract_if(.., |topic| topic.name.is_empty()).map(|topic| {

@@ -5,7 +5,6 @@ use kafka_protocol::messages::share_acknowledge_response::{
     PartitionData, ShareAcknowledgeTopicResponse,
 };
 use retrial_coordinator::group::consumer::Rejection;
-use retrial_protocol::later_versions::LOCK_TIMEOUT;
 
 use crate::api::{
     current_leader::{CurrentLeaders, endpoints},
@@ -67,7 +66,7 @@ async fn acknowledge(
     response.node_endpoints = endpoints!(share_acknowledge_response, leaders);
     if call.version() >= 2 {
         let lock = config_of(&services.context, &key.0).lock_duration;
-        response.unknown_tagged_fields = LOCK_TIMEOUT.of(lock.as_millis() as i64);
+        response.acquisition_lock_timeout_ms = lock.as_millis() as i32;
     }
     Ok(response)
 }

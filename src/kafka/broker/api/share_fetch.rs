@@ -9,7 +9,6 @@ use retrial_coordinator::{
     group::consumer::Rejection,
     share::{AcquireLimit, Holder},
 };
-use retrial_protocol::later_versions::{ACQUIRE_MODE, IS_RENEWAL};
 
 use crate::api::{
     current_leader::{CurrentLeaders, endpoints},
@@ -29,7 +28,7 @@ use crate::{
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 2 };
 /// `ShareAcquireMode.RECORD_LIMIT`
-const RECORD_LIMIT: i64 = 1;
+const RECORD_LIMIT: i8 = 1;
 
 type Acquisitions = BTreeMap<TopicIdPartition, Result<Acquisition, ResponseError>>;
 
@@ -64,7 +63,7 @@ async fn fetch(
         shares::session_key(services, call, request.group_id.as_ref(), request.member_id.as_ref())?;
     let epoch = request.share_session_epoch;
     let acknowledgements = shares::acknowledgements!(&request.topics);
-    let renews = IS_RENEWAL.get(&request.unknown_tagged_fields).is_some_and(|it| it != 0);
+    let renews = request.is_renew_ack;
     let limits = [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms];
     if (epoch == OPENING && !acknowledgements.is_empty()) || (renews && limits != [0; 4]) {
         return Err(ResponseError::InvalidRequest.into());
@@ -146,7 +145,7 @@ async fn wait_for_records(
     }
     let holder =
         Holder { member: member.clone(), client: call.client.address.host.as_str().into() };
-    let is_exact = ACQUIRE_MODE.get(&request.unknown_tagged_fields) == Some(RECORD_LIMIT);
+    let is_exact = request.share_acquire_mode == RECORD_LIMIT;
     let budget = Budget {
         wish: AcquireLimit { max_records: request.max_records.into(), is_exact },
         bytes: usize::try_from(request.max_bytes).unwrap_or_default(),

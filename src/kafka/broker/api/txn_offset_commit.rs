@@ -7,7 +7,6 @@ use kafka_protocol::messages::{
     txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic},
 };
 use retrial_coordinator::Request;
-use retrial_protocol::later_versions::{topic_id, with_topic_id};
 use retrial_types::ProducerEpoch;
 
 use crate::api::prelude::*;
@@ -24,9 +23,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResul
     let image = services.metadata.applied_image();
     let by_id = call.version() >= TOPIC_IDS_SINCE;
     for topic in &mut body.topics {
-        let id = if by_id { topic_id(&topic.unknown_tagged_fields) } else { Uuid::nil() };
-        topic.unknown_tagged_fields = with_topic_id(id);
-        name_by_id(&image, id, &mut topic.name);
+        name_by_id(&image, topic.topic_id, &mut topic.name);
     }
     let transaction = Resource::TransactionalId(&body.transactional_id);
     let allowed = call.check(Operation::Write, transaction);
@@ -124,8 +121,7 @@ fn take_unknown(
         let missing: Vec<_> = missing.collect();
         if !missing.is_empty() {
             let of_topic = TxnOffsetCommitRequestTopic::default().with_name(topic.name.clone());
-            let id = topic.unknown_tagged_fields.clone();
-            unknown.push(of_topic.with_unknown_tagged_fields(id).with_partitions(missing));
+            unknown.push(of_topic.with_topic_id(topic.topic_id).with_partitions(missing));
         }
     }
     topics.retain(|topic| !topic.partitions.is_empty());
@@ -145,7 +141,7 @@ fn reject(
         });
         TxnOffsetCommitResponseTopic::default()
             .with_name(topic.name)
-            .with_unknown_tagged_fields(topic.unknown_tagged_fields)
+            .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
     TxnOffsetCommitResponse::default().with_topics(topics.collect())

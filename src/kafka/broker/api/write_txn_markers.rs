@@ -11,12 +11,10 @@ use kafka_protocol::messages::{
         WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
     },
 };
-use retrial_protocol::{
-    batch::{EndTransactionMarker, TransactionResult},
-    later_versions::TRANSACTION_VERSION,
-};
+use retrial_protocol::batch::{EndTransactionMarker, TransactionResult};
 use retrial_types::ProducerEpoch;
 
+use crate::transactions::markers::TRANSACTION_VERSION;
 use crate::{api::prelude::*, partition::wait::wait_on};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 2 };
@@ -71,9 +69,9 @@ fn writes(request: &WritableTxnMarker) -> impl Iterator<Item = Write> {
         false => TransactionResult::Abort,
     };
     let marker = EndTransactionMarker { result, coordinator_epoch: request.coordinator_epoch };
-    let version = request.unknown_tagged_fields.get(&TRANSACTION_VERSION);
-    let origin = match version.map(|bytes| bytes.as_ref()) {
-        Some([0, 2..=127] | [2..=127]) => AppendOrigin::MarkerV2,
+    let tagged = request.unknown_tagged_fields.get(&TRANSACTION_VERSION);
+    let origin = match (request.transaction_version, tagged.map(|bytes| bytes.as_ref())) {
+        (2.., _) | (_, Some([0, 2..=127])) => AppendOrigin::MarkerV2,
         _ => AppendOrigin::Coordinator,
     };
     request.topics.iter().flat_map(move |topic| {

@@ -6,7 +6,7 @@ use retrial_coordinator::{
     group::consumer::Rejection,
     share::{ShareKey, ShareState, StateBatch, StateOperation, StateResult},
 };
-use retrial_protocol::{codecs::Request, later_versions::COMPLETE_COUNT};
+use retrial_protocol::codecs::Request;
 
 use crate::prelude::*;
 
@@ -187,13 +187,13 @@ state_request! {
         data.leader_epoch = change.leader_epoch;
         data.start_offset = change.start;
         data.state_batches = to_wire!(write_share_group_state_request, change.batches);
-        data.unknown_tagged_fields = COMPLETE_COUNT.of(change.complete.into());
+        data.delivery_complete_count = change.complete;
     },
     |data| StateOperation::Write(ShareState {
         state_epoch: data.state_epoch,
         leader_epoch: data.leader_epoch,
         start: data.start_offset,
-        complete: COMPLETE_COUNT.get(&data.unknown_tagged_fields).unwrap_or(-1) as i32,
+        complete: data.delivery_complete_count,
         batches: from_wire!(data.state_batches),
     }),
     |_, _, _| (),
@@ -219,14 +219,14 @@ state_request! {
         data.leader_epoch = state.leader_epoch;
         data.start_offset = state.start;
         if version >= 1 {
-            data.unknown_tagged_fields = COMPLETE_COUNT.of(state.complete.into());
+            data.delivery_complete_count = state.complete;
         }
     },
     |data| ShareState {
         state_epoch: data.state_epoch,
         leader_epoch: data.leader_epoch,
         start: data.start_offset,
-        complete: COMPLETE_COUNT.get(&data.unknown_tagged_fields).unwrap_or(-1) as i32,
+        complete: data.delivery_complete_count,
         batches: Vec::new(),
     }
 }

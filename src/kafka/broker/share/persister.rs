@@ -120,7 +120,7 @@ impl Persister {
             () = self.context.sleep(timeout) => return None,
         };
         peer.set_address(address);
-        let response = peer.send(R::newest_version(), request).await;
+        let response = peer.send(R::VERSIONS.max, request).await;
         response
             .inspect_err(
                 |error| tracing::debug!(%error, "share group request to another broker failed"),

@@ -3,7 +3,7 @@
 use kafka_protocol::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic,
 };
-use retrial_protocol::{batch::TransactionResult, later_versions::TRANSACTION_VERSION};
+use retrial_protocol::batch::TransactionResult;
 use retrial_types::partitions_by_topic;
 
 use crate::{prelude::*, transactions::outboxes::Item};
@@ -15,6 +15,9 @@ pub struct Marker {
     pub coordinator: i32,
     pub of: MarkersToSend,
 }
+
+/// The tag with which brokers send each other the `transaction.version` level of a marker.
+pub(crate) const TRANSACTION_VERSION: i32 = 0;
 
 impl Item for Marker {
     type Request = WriteTxnMarkersRequest;

@@ -57,12 +57,19 @@ impl FinalizedFeatures {
 
 /// Caps the version that the clients use, where `kafka-protocol` supports a newer one.
 ///
-/// Produce 13, Fetch 13, OffsetFetch 10 and OffsetCommit 10 identify topics only by id. The preceding versions use
-/// names and otherwise have the same fields, so the cap saves the clients from tracking a second key per partition.
+/// Produce 13, Fetch 13, OffsetFetch 10, OffsetCommit 10 and TxnOffsetCommit 6 identify topics only by id. The preceding versions
+/// use names and otherwise have the same fields, so the cap saves the clients from tracking a second key per partition. The other
+/// later versions add nothing that the clients use, and would change the digests.
 fn highest(api_key: i16) -> i16 {
     match ApiKey::try_from(api_key) {
         Ok(ApiKey::Produce | ApiKey::Fetch) => 12,
         Ok(ApiKey::OffsetFetch | ApiKey::OffsetCommit) => 9,
+        Ok(ApiKey::TxnOffsetCommit) => 5,
+        Ok(ApiKey::ListOffsets) => 10,
+        Ok(ApiKey::DescribeLogDirs) => 4,
+        Ok(ApiKey::DeleteGroups) => 2,
+        Ok(ApiKey::ShareAcknowledge) => 1,
+        Ok(ApiKey::DescribeShareGroupOffsets) => 0,
         _ => i16::MAX,
     }
 }

@@ -4,7 +4,6 @@ use std::task::Context;
 
 use retrial_config::ConsumerConfig;
 use retrial_events::{Outcome, Settlement};
-use retrial_protocol::later_versions::ACQUIRE_MODE;
 
 use super::{
     membership::Membership,
@@ -251,7 +250,7 @@ fn with_limits(mut request: ShareFetchRequest, config: &ConsumerConfig) -> Share
     request.max_bytes = config.fetch_max_bytes as i32;
     request.max_records = config.max_poll_records as i32;
     request.batch_size = request.max_records;
-    request.with_unknown_tagged_fields(ACQUIRE_MODE.of(config.share.limits_records.into()))
+    request.with_share_acquire_mode(config.share.limits_records.into())
 }
 
 /// Reports the outcome of acknowledgements, as Java's `AcknowledgementCommitCallback` does.

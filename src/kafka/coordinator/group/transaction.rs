@@ -5,7 +5,6 @@ use kafka_protocol::messages::{
     txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic},
 };
 use retrial_events::PartitionOffset;
-use retrial_protocol::later_versions::{topic_id, with_topic_id};
 
 use super::{
     Effect, GroupCoordinator, GroupResponse, Now, Request, RequestToken,
@@ -77,7 +76,7 @@ fn without_transaction(request: TxnOffsetCommitRequest) -> OffsetCommitRequest {
         });
         OffsetCommitRequestTopic::default()
             .with_name(topic.name)
-            .with_topic_id(topic_id(&topic.unknown_tagged_fields))
+            .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
     OffsetCommitRequest::default()
@@ -98,7 +97,7 @@ pub(super) fn within_transaction(response: OffsetCommitResponse) -> TxnOffsetCom
         });
         TxnOffsetCommitResponseTopic::default()
             .with_name(topic.name)
-            .with_unknown_tagged_fields(with_topic_id(topic.topic_id))
+            .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
     TxnOffsetCommitResponse::default().with_topics(topics.collect())

@@ -12,7 +12,7 @@ const BAD_BUFFERS: &str = r#"
 #include <sys/timerfd.h>
 char bytes[256];
 /* Returns an address that cannot be written to. The page before it can. */
-char *bad() {
+void *bad() {
     long page = getpagesize();
     char *pages = mmap(0, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     mprotect(pages + page, page, PROT_NONE);
@@ -57,7 +57,7 @@ fn a_stream_keeps_what_a_read_could_not_copy() {
 fn a_receive_returns_what_it_copied_before_a_bad_address() {
     check_as_on_linux(&format!(
         r#"{BAD_BUFFERS} int main() {{
-        int ends[2]; char *buffer = bad() - 2;
+        int ends[2]; char *buffer = (char *)bad() - 2;
         socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
         write(ends[1], "ab", 2);
         CHILD(usleep(20000); write(ends[1], "cd", 2));
