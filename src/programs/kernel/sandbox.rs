@@ -19,6 +19,7 @@ use std::{
     os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
     sync::LazyLock,
+    time::Duration,
 };
 
 use retrial_trap::{ExternalFiles, Root, Step, Supervisor, allows_reparenting};
@@ -78,7 +79,7 @@ pub(crate) struct Confined<'a> {
 pub(crate) enum Area {
     /// The writable directory with this index. The working directory comes first.
     Writable(usize),
-    /// The read-only surroundings of the scenario's directory.
+    /// The read-only surroundings of the scenario's directory, and the attached directories.
     Project,
     /// `/proc`, `/sys`, `/dev`, and whatever else exists only on the machine.
     System,
@@ -201,6 +202,7 @@ impl Sandbox {
         except.push(Path::new(ANCESTORS[ANCESTORS.len() - 1]));
         // For its bytecode.
         except.push(Path::new(packages::VENV));
+        except.extend(self.layout.attached.iter().map(PathBuf::as_path));
         for mount in &self.layout.writable {
             if !except.iter().any(|known| mount.path.starts_with(known)) {
                 except.push(&mount.path);
@@ -211,7 +213,12 @@ impl Sandbox {
         let devices = overlays.chain([HOST_PROC, "/sys", "/dev"]);
         let devices = devices.filter_map(|path| self.open(Path::new(path)).ok()?.metadata().ok());
         let devices: Vec<u64> = devices.map(|found| found.dev()).collect();
-        let made = birth_time(&fs::metadata(&program.files.private)?).unwrap_or_default();
+        // The files in an attached directory are newer than that.
+        let mut made = Duration::MAX;
+        let attached = program.files.attached.iter().map(|(_, host)| host);
+        for directory in attached.chain([&program.files.private]) {
+            made = made.min(birth_time(&fs::metadata(directory)?).unwrap_or_default());
+        }
         let before = made.as_secs().saturating_sub(EXTERNAL_AGE_MARGIN);
         supervisor.set_external(&ExternalFiles { except: &except, devices: &devices, before })
     }
@@ -322,7 +329,7 @@ impl Sandbox {
             Area::System
         } else if self.is_borrowed(path) {
             Area::External
-        } else if path.starts_with(ANCESTORS[ANCESTORS.len() - 1]) {
+        } else if path.starts_with(ANCESTORS[ANCESTORS.len() - 1]) || self.is_attached(path) {
             Area::Project
         } else if self.mounts.as_ref().map_or(self.root_device == device, |it| it.is_in_root(path))
             || ["/proc", "/sys", "/dev"].iter().any(|top| path.starts_with(top))
@@ -351,6 +358,11 @@ impl Sandbox {
 
     fn is_borrowed(&self, path: &Path) -> bool {
         self.layout.borrowed.iter().any(|borrowed| path.starts_with(borrowed))
+    }
+
+    /// Each cache has other inode numbers, and a JVM hashes those of its jars.
+    fn is_attached(&self, path: &Path) -> bool {
+        self.layout.attached.iter().any(|attached| path.starts_with(attached))
     }
 
     fn is_rewritten(&self, path: &Path) -> bool {

@@ -75,6 +75,8 @@ pub(super) struct Layout {
     moved: Vec<Mount>,
     /// Entries of the host's `/tmp` and the like that the program needs. They appear, read-only, in the machine's.
     pub borrowed: BTreeSet<PathBuf>,
+    /// The machine paths of [`MachineFiles::attached`](crate::MachineFiles::attached).
+    pub attached: Vec<PathBuf>,
     /// The paths that directory listings omit.
     pub hidden: Vec<PathBuf>,
     /// The paths at which overlays are mounted.
@@ -140,7 +142,8 @@ impl Layout {
             let path = project_mounts(program).find_map(|it| it.machine_path(&venv.named));
             hidden.extend(path.filter(|it| !Path::new(WORKDIR).starts_with(it)));
         }
-        Ok(Layout { writable, moved, borrowed, hidden, tools, ..Layout::default() })
+        let attached = attached_mounts(program).map(|mount| mount.path).collect();
+        Ok(Layout { writable, moved, borrowed, attached, hidden, tools, ..Layout::default() })
     }
 
     pub fn source_path(&self, path: &Path) -> Option<PathBuf> {

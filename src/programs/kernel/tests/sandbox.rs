@@ -132,6 +132,18 @@ fn a_machine_looks_the_same_from_any_checkout() {
 }
 
 #[test]
+fn an_attached_directory_looks_the_same_in_any_cache() {
+    let [one, other] = [(); 2].map(|()| Machine::new("a", 0o644));
+    let show = |machine: &Machine| {
+        let mut program = machine.program("cd /retrial/cache; ls -i; stat shared - < shared");
+        program.files.attached.push(("/retrial/cache".into(), machine.source.join("../lib")));
+        run_on_machine(1, program, false).printed
+    };
+    assert!(show(&one).contains("Inode"));
+    assert_eq!(show(&one), show(&other));
+}
+
+#[test]
 fn modes_depend_on_the_program_but_not_on_the_umask_of_the_checkout() {
     let script = "show() { stat -c %a logs logs/old ../lib/shared; }; show; echo new | tee logs/new >> logs/old; show
         chmod 700 logs; chmod 600 logs/old; show";
