@@ -26,7 +26,7 @@
             <configuration>
               <artifactItems>
                 <artifactItem>
-                  <groupId>io.debezium</groupId><artifactId>debezium-connector-postgres</artifactId><version>3.6.0.Final</version>
+                  <groupId>io.debezium</groupId><artifactId>debezium-connector-postgres</artifactId><version>3.7.1.Final</version>
                   <type>tar.gz</type><classifier>plugin</classifier>
                 </artifactItem>
               </artifactItems>
