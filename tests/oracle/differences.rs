@@ -37,9 +37,7 @@ const ERROR_RESPONSE: Text = "an invalid request gets an error response";
 
 pub const INTENDED: &[Difference] = &[
     only_kafka("api_versions", "DelegationToken", "there are no delegation tokens"),
-    only_kafka("api_versions", "88 0", GROUPS),
-    only_kafka("api_versions", "89 0", GROUPS),
-    only_kafka("api_versions", "93 0", GROUPS),
+    only_kafka("api_versions", "StreamsGroup", GROUPS),
     only_kafka("api_versions", "streams.version is", GROUPS),
     both(
         "api_versions",
@@ -48,7 +46,7 @@ pub const INTENDED: &[Difference] = &[
         "records that are given up go to no topic",
     ),
     only_kafka("api_versions", "RaftVoter", VOTERS),
-    only_kafka("api_versions", "94 0", VOTERS),
+    only_kafka("api_versions", "UnregisterController", VOTERS),
     only_kafka("api_versions", "kraft.version is", VOTERS),
     both("api_versions", "metadata.version is", "metadata.version is", RELEASE),
     both("rights", "GroupAuthorizationFailed", "the client may not describe it", REASON),
