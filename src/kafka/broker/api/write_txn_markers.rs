@@ -14,7 +14,6 @@ use kafka_protocol::messages::{
 use retrial_protocol::batch::{EndTransactionMarker, TransactionResult};
 use retrial_types::ProducerEpoch;
 
-use crate::transactions::markers::TRANSACTION_VERSION;
 use crate::{api::prelude::*, partition::wait::wait_on};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 2 };
@@ -69,9 +68,8 @@ fn writes(request: &WritableTxnMarker) -> impl Iterator<Item = Write> {
         false => TransactionResult::Abort,
     };
     let marker = EndTransactionMarker { result, coordinator_epoch: request.coordinator_epoch };
-    let tagged = request.unknown_tagged_fields.get(&TRANSACTION_VERSION);
-    let origin = match (request.transaction_version, tagged.map(|bytes| bytes.as_ref())) {
-        (2.., _) | (_, Some([0, 2..=127])) => AppendOrigin::MarkerV2,
+    let origin = match request.transaction_version {
+        2.. => AppendOrigin::MarkerV2,
         _ => AppendOrigin::Coordinator,
     };
     request.topics.iter().flat_map(move |topic| {

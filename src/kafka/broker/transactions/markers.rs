@@ -16,14 +16,10 @@ pub struct Marker {
     pub of: MarkersToSend,
 }
 
-/// The tag with which brokers send each other the `transaction.version` level of a marker.
-pub(crate) const TRANSACTION_VERSION: i32 = 0;
-
 impl Item for Marker {
     type Request = WriteTxnMarkersRequest;
-    /// The transaction version, which version 2 adds (KIP-1228), travels in a tagged field so that digests do not
-    /// change.
-    const VERSION: i16 = 1;
+    /// The first that has the transaction version (KIP-1228).
+    const VERSION: i16 = 2;
 
     fn request(markers: &[Marker]) -> WriteTxnMarkersRequest {
         let markers = markers.iter().map(|Marker { of, .. }| {
@@ -33,9 +29,8 @@ impl Item for Marker {
                         .with_name(WireTopicName(StrBytes::from_string(name.to_string())))
                         .with_partition_indexes(partitions)
                 });
-            let version = Bytes::copy_from_slice(&of.transaction_version.to_be_bytes());
             WritableTxnMarker::default()
-                .with_unknown_tagged_fields([(TRANSACTION_VERSION, version)].into())
+                .with_transaction_version(of.transaction_version as i8)
                 .with_producer_id(WireProducerId(of.producer.id.0))
                 .with_producer_epoch(of.producer.epoch.0)
                 .with_transaction_result(of.marker.result == TransactionResult::Commit)

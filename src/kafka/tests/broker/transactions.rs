@@ -353,10 +353,9 @@ fn a_marker_of_the_last_transaction_does_not_end_the_open_one() {
     with_a_changed_broker(small, |_, env, mut wire| async move {
         let producer = producer_in_transaction(&mut wire, &env).await;
         for (version, error) in [(2, ResponseError::InvalidProducerEpoch.code()), (1, 0)] {
-            let tag = [(0, Bytes::copy_from_slice(&[0, version]))];
-            let marker = producer.marker().with_unknown_tagged_fields(tag.into());
+            let marker = producer.marker().with_transaction_version(version);
             let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
-            let response = wire.call(1, &request).await;
+            let response = wire.call(2, &request).await;
             assert_eq!(response.markers[0].topics[0].partitions[0].error_code, error);
         }
     });
