@@ -161,8 +161,10 @@ fn postgres(all: &[u8]) -> Option<Handshake> {
         return (bytes.len() < all.len()).then_some(Handshake { needs_tls: true, ..found });
     };
     let texts: Vec<_> = settings.split(|it| *it == 0).collect();
-    let get =
-        |name: &str| text(texts.as_chunks::<2>().0.iter().find(|it| it[0] == name.as_bytes())?[1]);
+    let get = |name: &str| {
+        let [_, value] = texts.as_chunks().0.iter().find(|[key, _]| *key == name.as_bytes())?;
+        text(value)
+    };
     Some(Handshake { user: Some(get("user")?), database: get("database").or(get("user")), ..found })
 }
 

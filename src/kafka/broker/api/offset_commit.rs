@@ -16,7 +16,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResul
     let mut body: OffsetCommitRequest = call.request_owned()?;
     let image = services.metadata.applied_image();
     let by_id = call.version() >= TOPIC_IDS_SINCE;
-    for topic in body.topics.iter_mut().filter(|_| by_id) {
+    for topic in &mut body.topics {
         name_by_id(&image, topic.topic_id, &mut topic.name);
     }
     if let Err(code) = call.check(Operation::Read, Resource::Group(&body.group_id)) {

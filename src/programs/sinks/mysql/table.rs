@@ -77,14 +77,8 @@ impl TableMap {
         let default: Vec<_> = numbers(DEFAULT_COLLATION).collect();
         let mut collations = numbers(COLLATIONS).chain((0..).map_while(|index| {
             let (usual, pairs) = default.split_first()?;
-            Some(
-                pairs
-                    .as_chunks::<2>()
-                    .0
-                    .iter()
-                    .find(|it| it[0] == index)
-                    .map_or(*usual, |it| it[1]),
-            )
+            let exception = pairs.as_chunks().0.iter().find(|[column, _]| *column == index);
+            Some(*exception.map_or(usual, |[_, collation]| collation))
         }));
         let mut columns = Vec::new();
         for code in types {

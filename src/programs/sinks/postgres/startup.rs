@@ -34,12 +34,14 @@ pub(super) async fn read(
     // A `CancelRequest` has another version.
     if let [0, 3, _, _, settings @ .., 0] = &body[..] {
         let texts: Vec<_> = settings.split(|it| *it == 0).map(String::from_utf8_lossy).collect();
-        let get =
-            |name| texts.as_chunks::<2>().0.iter().find(|it| it[0] == name && !it[1].is_empty());
-        user = get("user").map(|it| it[1].to_string());
+        let get = |name| {
+            let mut pairs = texts.as_chunks().0.iter();
+            pairs.find_map(|[key, value]| (key == name && !value.is_empty()).then_some(&**value))
+        };
+        user = get("user").map(str::to_owned);
         // Physical replication ignores the database.
-        if get("replication").is_none_or(|it| !["true", "on", "yes", "1"].contains(&&*it[1])) {
-            database = get("database").or(get("user")).map(|it| it[1].to_string());
+        if get("replication").is_none_or(|mode| !["true", "on", "yes", "1"].contains(&mode)) {
+            database = get("database").or(get("user")).map(str::to_owned);
         }
         body.pop();
         body.extend(format!("retrial.client\0{machine}\0\0").bytes());

@@ -351,11 +351,11 @@ fn content(decoder: &mut Decoder, value: &Value, edit: &Edit) -> Content {
     };
     match &words[..] {
         [member] => _ = decoder.bytes(Field::VALUE, member),
-        pairs => pairs
-            .as_chunks::<2>()
-            .0
-            .iter()
-            .for_each(|pair| _ = decoder.bytes(&field(&pair[0]), &pair[1])),
+        pairs => {
+            for [name, data] in pairs.as_chunks().0 {
+                decoder.bytes(&field(name), data);
+            }
+        }
     }
     match (edit.kind, value.items.get(item).map(|it| String::from_utf8_lossy(it))) {
         (Kind::SortedSet, Some(score)) => decoder.scalar("score", &score).finish(),
