@@ -10,10 +10,13 @@ use retrial_plan::{Alternative, longest_match};
 
 use crate::judge::{
     ids::Slots,
-    items::{Item, columns, fields, payload, without_indices},
+    items::{Item, columns, fields, payload, whole, without_indices},
     ledger::Input,
     template::{Fields, Known, MASKED, is_null, read_value, words},
 };
+
+/// How programs write null in a text.
+pub(super) const NULLS: [&str; 6] = ["", "null", "None", "nil", "<nil>", "undefined"];
 
 type Columns<'f> = BTreeMap<String, Vec<&'f str>>;
 
@@ -120,30 +123,81 @@ fn take_copy(item: &mut Columns<'_>, root: &str, record: &Columns<'_>, path: &st
     })
 }
 
-/// True if an item has the leaves of a record's value, below one path or as its columns.
+/// True if an item has the leaves of a record's value, below one path or as its columns. A column has a type of its own, and any other
+/// leaf must keep that of the record.
 pub(crate) fn has_subtree(item: &Item, record: &Content) -> bool {
-    let (record, actual) = (fields(record), columns(&item.fields));
+    let record = whole(record);
+    let (originals, actual) = (columns(&record.fields), columns(&item.fields));
     let parents = actual
         .keys()
         .flat_map(|name| name.match_indices('.').map(|(at, _)| &name[..at]).chain([&**name, ""]));
-    let is_root = |root| take_copy(&mut actual.clone(), root, &columns(&record), Field::VALUE);
+    let is_root = |root: &str| {
+        let keeps_type = |name: &String| {
+            let Some(copy) = below(name, Field::VALUE).map(|rest| root.to_owned() + rest) else {
+                return true;
+            };
+            !actual.contains_key(&copy)
+                || item.strings.contains(&copy) == record.strings.contains(name)
+        };
+        let mut rest = actual.clone();
+        // Null leaves may be absent, so anything would be a copy of a value that has no others.
+        take_copy(&mut rest, root, &originals, Field::VALUE)
+            && rest.len() < actual.len()
+            && originals.keys().all(keeps_type)
+    };
     BTreeSet::from_iter(parents).into_iter().any(is_root)
 }
 
-/// True if a text has each leaf of a record's value. Unless that is the only one or in a list, it must follow its name.
+/// True if a text has each leaf of a record's value. Unless that is the only one or in a list, it must follow its name. A null may be
+/// left out, but its name must be given no other value. A message beside the brackets of the copy may say anything.
 pub(crate) fn quotes(text: &str, record: &Content) -> bool {
-    let leaves = Vec::from_iter(payload(record).filter(|leaf| !is_null(&leaf.value)));
-    let is_quoted = |Field { name, value, .. }: &&Field| {
-        if leaves.len() == 1 || name.ends_with(']') {
-            return locate(text, value).is_some();
-        }
-        let name = name.rsplit('.').next().unwrap_or(name);
-        text.match_indices(name).any(|(at, _)| {
-            let rest = text[at + name.len()..].trim_start_matches(['"', '\'', '\\', ':', '=', ' ']);
-            locate(rest, value) == Some(0)
-        })
+    let (nulls, leaves): (Vec<_>, Vec<_>) =
+        payload(record).partition(|leaf| is_null(&leaf.value) && *leaf.name != *Field::VALUE);
+    let name_of = |leaf: &Field| leaf.name.rsplit('.').next().unwrap_or_default().to_owned();
+    let has_leaves = |text: &str| {
+        let is_quoted = |leaf: &&Field| {
+            if leaves.len() + nulls.len() == 1 || leaf.name.ends_with(']') {
+                return locate(text, &leaf.value).is_some();
+            }
+            after(text, &name_of(leaf)).any(|(_, value)| locate(value, &leaf.value) == Some(0))
+        };
+        let is_named = |null: &&Field| locate(text, &name_of(null)).is_some();
+        (!leaves.is_empty() || nulls.iter().any(is_named)) && leaves.iter().all(is_quoted)
     };
-    !leaves.is_empty() && leaves.iter().all(is_quoted)
+    let is_filled = |text: &str, name: &str| {
+        let values = after(text, name).filter(|(separator, value)| {
+            let word = value.split(|own: char| !own.is_alphanumeric() && own != '-').next();
+            separator.contains([':', '=']) && word.is_some_and(|word| !NULLS.contains(&word))
+        });
+        values.count() > leaves.iter().filter(|leaf| name_of(leaf).ends_with(name)).count()
+    };
+    let mut parts = std::iter::once(text).chain(bracketed(text));
+    has_leaves(text)
+        && parts.any(|part| {
+            has_leaves(part) && !nulls.iter().any(|null| is_filled(part, &name_of(null)))
+        })
+}
+
+/// Returns what follows each occurrence of a name in a text: the punctuation before a value, and the rest.
+fn after<'t>(text: &'t str, name: &str) -> impl Iterator<Item = (&'t str, &'t str)> {
+    text.match_indices(name).map(|(at, name)| {
+        let rest = &text[at + name.len()..];
+        rest.split_at(rest.len() - rest.trim_start_matches(['"', '\'', '\\', ':', '=', ' ']).len())
+    })
+}
+
+/// Returns the outermost parts of a text that are in each kind of brackets.
+fn bracketed(text: &str) -> impl Iterator<Item = &str> {
+    [['{', '}'], ['[', ']'], ['(', ')']].into_iter().flat_map(move |pair| {
+        let mut starts = Vec::new();
+        text.match_indices(pair).filter_map(move |(at, bracket)| {
+            if bracket.starts_with(pair[0]) {
+                starts.push(at);
+                return None;
+            }
+            starts.pop().filter(|_| starts.is_empty()).map(|start| &text[start..=at])
+        })
+    })
 }
 
 /// Returns where a text has a value that is no part of a longer word or number.

@@ -6,16 +6,20 @@
 //!
 //! The other comparisons leave out exactly the writes that are for a bad record, so each write is accounted for once.
 
-use std::{cell::LazyCell, collections::BTreeMap};
+use std::{
+    borrow::Cow,
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
-use retrial_history::{Change, Field, Medium};
+use retrial_history::{Change, Content, Field, Medium};
 use retrial_plan::{CausedOutput, Irregularity, Occasion};
 
 use crate::judge::{
     Judge,
-    alternatives::{has_subtree, locate, quotes},
+    alternatives::{has_subtree, quotes},
     ids::InputIndex,
-    items::{Item, payload},
+    items::{Item, payload, without_indices},
     ledger::{Input, Write},
     spec::Destination,
     template::{Known, differences, has_placeholder, instantiate, is_null, read, read_value},
@@ -54,13 +58,10 @@ impl Judge<'_> {
             Some(Irregularity::Tombstone) => destination
                 .is_some_and(|own| self.items(write).iter().any(|item| is_empty_copy(own, item))),
             Some(Irregularity::MissingKey) => self.has_copy(write, work) || is_usual(work),
-            // A copy may leave out null leaves, so any write would be one of a value that has no others. It needs a null, or their names.
+            // The usual output of a value that has only nulls has nothing else of it.
             Some(_) if leaves(work).all(|leaf| is_null(&leaf.value)) => {
-                let mut fields = content.fields.iter().filter(|field| !field.is_incidental);
-                fields.any(|Field { value, .. }| {
-                    let mut names = leaves(work).filter_map(|leaf| leaf.name.rsplit('.').next());
-                    is_null(value) || names.all(|name| locate(value, name).is_some())
-                })
+                content.fields.iter().any(|field| !field.is_incidental && is_null(&field.value))
+                    || self.has_copy(write, work)
             }
             Some(_) => self.has_copy(write, work),
         });
@@ -69,7 +70,7 @@ impl Judge<'_> {
 
     /// True if a write has the whole value of a record: as a subtree, or quoted in one text. That of a tombstone is null.
     pub fn has_copy(&self, write: &Write, work: InputIndex) -> bool {
-        let (record, output) = (&self.ledger.inputs[work].content, &write.output);
+        let output = &write.output;
         if self.ledger.defect(work) == Some(Irregularity::Tombstone) {
             let mut fields = output.content.fields.iter().filter(|field| !field.is_incidental);
             let has_value = fields.clone().any(|field| field.name.starts_with(Field::VALUE));
@@ -78,8 +79,27 @@ impl Judge<'_> {
         }
         // An item lacks the further readings of a field, such as the text in its Base64. A key may merely equal the only field of a value.
         let mut fields = output.content.fields.iter().filter(|own| *own.name != *Field::KEY);
+        let record = &self.with_absent_fields(work);
         fields.any(|field| quotes(&field.value, record))
             || self.items(write).iter().any(|item| has_subtree(item, record))
+    }
+
+    /// Returns a record, with a null for each field of its sample that an unusual one lacks. A copy may have further fields, but one
+    /// of those would be a value that the record never had.
+    fn with_absent_fields(&self, work: InputIndex) -> Cow<'_, Content> {
+        let (inputs, own) = (&self.ledger.inputs, &self.ledger.inputs[work].content);
+        let is_unusual = self.ledger.defect(work) == Some(Irregularity::Unusual);
+        let Some(usual) = is_unusual.then(|| self.usual_records(work).next()).flatten() else {
+            return Cow::Borrowed(own);
+        };
+        let mut paths = BTreeSet::from_iter(payload(own).map(|leaf| without_indices(&leaf.name)));
+        let absent = payload(&inputs[usual].content)
+            .filter(|leaf| paths.insert(without_indices(&leaf.name)));
+        let nulls =
+            absent.map(|leaf| Field { value: "null".into(), is_literal: true, ..leaf.clone() });
+        let mut whole = own.clone();
+        whole.fields.extend(nulls);
+        Cow::Owned(whole)
     }
 
     /// True if a write is a dead letter that the contract permits for a bad or a rejected record. One that is permitted for any
@@ -229,17 +249,21 @@ impl Judge<'_> {
         caused.map(|(_, cause)| cause).collect()
     }
 
-    /// Returns the usual records of a bad one's sample that share the most words with it.
+    /// Returns the usual records of a bad one's sample.
+    fn usual_records(&self, work: InputIndex) -> impl Iterator<Item = InputIndex> {
+        let sample = self.class(work).extra(self.plan);
+        (0..self.ledger.inputs.len()).filter(move |other| {
+            !self.ledger.is_unspecified(*other) && self.class(*other).extra(self.plan) == sample
+        })
+    }
+
+    /// Returns those of them that share the most words with it.
     fn most_similar(&self, work: InputIndex) -> Vec<InputIndex> {
-        let (inputs, sample) = (&self.ledger.inputs, self.class(work).extra(self.plan));
-        let mut by_shared = BTreeMap::<_, Vec<_>>::new();
-        for (other, input) in inputs.iter().enumerate() {
-            if !self.ledger.is_unspecified(other) && self.class(other).extra(self.plan) == sample {
-                let slots = input.slots().iter();
-                let shared =
-                    slots.filter(|(slot, word)| inputs[work].slots().get(*slot) == Some(word));
-                by_shared.entry(shared.count()).or_default().push(other);
-            }
+        let (inputs, mut by_shared) = (&self.ledger.inputs, BTreeMap::<_, Vec<_>>::new());
+        for other in self.usual_records(work) {
+            let slots = inputs[other].slots().iter();
+            let shared = slots.filter(|(slot, word)| inputs[work].slots().get(*slot) == Some(word));
+            by_shared.entry(shared.count()).or_default().push(other);
         }
         by_shared.into_values().next_back().unwrap_or_default()
     }

@@ -9,7 +9,7 @@ use retrial_plan::matches_pattern;
 
 use crate::judge::{
     ids::{InputIndex, has_digit, is_unmistakable, words},
-    template::{Fields, MASKED},
+    template::{self, Fields, MASKED},
     texts,
 };
 
@@ -29,6 +29,8 @@ pub(crate) struct Item {
     pub envelope: BTreeSet<String>,
     /// The fields that are [incidental](Field::is_incidental).
     pub incidental: BTreeSet<String>,
+    /// The paths, without indices, of its strings that spell another JSON value, like `"25"` and `"null"`.
+    pub strings: BTreeSet<String>,
     /// True if its output is about no other input.
     pub is_alone: bool,
     /// True once it is known to match a template of its destination.
@@ -267,6 +269,9 @@ impl Layout {
                 None => {
                     item.fields.insert(path.clone(), self.value(field));
                     item.incidental.extend(field.is_incidental.then(|| path.clone()));
+                    if !field.is_literal && literal(&field.value).is_some() {
+                        item.strings.insert(without_indices(path));
+                    }
                 }
             }
         }
@@ -344,9 +349,32 @@ pub(crate) fn columns(fields: &Fields) -> BTreeMap<String, Vec<&str>> {
     columns
 }
 
+/// Returns the fields with each list as one value: `[a, b]`.
+pub(crate) fn joined(fields: &Fields) -> Fields {
+    let leaves = columns(fields).into_iter().map(|(path, values)| match fields.get(&path) {
+        Some(value) => (path, value.clone()),
+        None => (path, format!("[{}]", values.join(", "))),
+    });
+    leaves.collect()
+}
+
+/// Returns the elements of a list, or else the words of a text to which a program appends.
+pub(crate) fn elements<'f>(fields: Option<&'f Fields>, name: &str) -> Vec<&'f str> {
+    let Some(value) = fields.and_then(|fields| fields.get(name)) else { return Vec::new() };
+    match value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(list) => list.split_terminator(',').map(str::trim).collect(),
+        None => template::words(value),
+    }
+}
+
+/// Returns some content as one item.
+pub(crate) fn whole(content: &Content) -> Item {
+    Layout::whole().items(content, &|_| Vec::new()).swap_remove(0)
+}
+
 /// Returns all leaves of some content.
 pub(crate) fn fields(content: &Content) -> Fields {
-    Layout::whole().items(content, &|_| Vec::new()).swap_remove(0).fields
+    whole(content).fields
 }
 
 /// Returns the inputs that each field lists, in order: in its elements, in its lines, or as nothing but ids. The keys of maps are

@@ -3,14 +3,16 @@
 use std::collections::BTreeSet;
 
 use crate::judge::{
-    alternatives::is_copy,
+    alternatives::{NULLS, is_copy},
     items::payload,
     ledger::{Input, last_name},
     template::{Fields, is_null},
 };
 
-/// How programs write an absent value: as the null of their language or, like Go and Protobuf, as the zero of its type.
-const ABSENT: [&str; 9] = ["", "null", "None", "nil", "<nil>", "undefined", "0", "0.0", "false"];
+/// Returns how programs write an absent value: as the null of their language or, like Go and Protobuf, as the zero of its type.
+fn absent<'a>() -> Vec<&'a str> {
+    [&NULLS[..], &["0", "0.0", "false"]].concat()
+}
 
 /// One field of both records. A value is `None` if it is absent or null.
 struct Pair {
@@ -71,7 +73,7 @@ impl Variations {
     pub fn include(&self, paths: &BTreeSet<String>) -> bool {
         let mut own = self.varied.iter().filter(|pair| paths.contains(&pair.path));
         own.any(|Pair { usual, unusual, .. }| match (usual, unusual) {
-            (Some(usual), None) => !ABSENT.contains(&&**usual),
+            (Some(usual), None) => !absent().contains(&&**usual),
             (Some(usual), Some(unusual)) => {
                 unusual.parse::<f64>().is_ok() || !unusual.starts_with(usual)
             }
@@ -98,7 +100,7 @@ impl Variations {
 impl Pair {
     /// True if the expected value of an output's field turns into the actual one when this field changes.
     fn gives(&self, name: &str, expected: Option<&String>, actual: &str) -> bool {
-        let spellings = self.unusual.as_deref().map_or(Vec::from(ABSENT), |value| vec![value]);
+        let spellings = self.unusual.as_deref().map_or_else(absent, |value| vec![value]);
         // Many JSON parsers read every number as a double (RFC 8259, section 6).
         let is_same = |value: &str| {
             is_copy(actual, value)

@@ -4,7 +4,11 @@ use proptest::{prelude::*, sample::select};
 use retrial_plan::Guarantee;
 
 use super::*;
-use crate::judge::{alternatives::quotes, repeats::is_reachable};
+use crate::judge::{
+    alternatives::{has_subtree, quotes},
+    items::whole,
+    repeats::is_reachable,
+};
 
 pub(super) const ALL: &[u64] = &[0, 1, 2, 3];
 
@@ -197,6 +201,40 @@ proptest! {
     }
 
     #[test]
+    fn a_dead_letter_gives_an_unusual_record_no_value_that_it_lacks(
+        own in select(&["", "value.sku=null", "value.sku=lampxxxx"][..]),
+        sku in prop::option::of(select(&["null", "lampxxxx", "lamp", "0"][..])),
+        [whole, field] in select(&[
+            ["value.record.id=order-4 value.record.n=4 _", "value.record.sku=_"],
+            ["value.text=sku:~invalid~{'id':'order-4','n':4_}", ",'sku':'_'"],
+            ["value.text={'sku':'is~required'}~in~{id:order-4,n:4_}", ",sku:_"],
+            ["value.text=id:~order-4~n:~4_", "~sku:~_"],
+            ["value.text=Order(id=order-4,n=4_)", ",sku=_"],
+        ][..]),
+    ) {
+        let copy = whole.replace('_', &sku.map_or(String::new(), |sku| field.replace('_', sku)));
+        let steps = format!("4 unusual {own}; topic~dlq value.order=order-4 {copy}");
+        let verdict = judge(CHARGE, ALL, &steps);
+        let is_same = sku.unwrap_or("null") == own.strip_prefix("value.sku=").unwrap_or("null");
+        prop_assert_eq!(passes(&verdict), is_same, "{}", verdict);
+    }
+
+    #[test]
+    fn only_a_column_may_change_the_type_of_a_copy(
+        root in select(&["", "value.", "value.record.", "payload."][..]),
+        value in select(&["25", "true", "null"][..]),
+        are_literals in any::<[bool; 2]>(),
+    ) {
+        let [record, copy] = [("value.", are_literals[0]), (root, are_literals[1])].map(|(root, is_literal)| {
+            let mut content = content(&format!("{root}id=order-3 {root}amount={value}"));
+            content.fields[1].is_literal = is_literal;
+            content
+        });
+        let is_same = root.is_empty() || are_literals[0] == are_literals[1];
+        prop_assert_eq!(has_subtree(&whole(&copy), &record), is_same);
+    }
+
+    #[test]
     fn a_quoted_record_has_each_value_after_its_own_name(values in Just(["order-3", "3", "lamp"]).prop_shuffle()) {
         let [id, n, sku] = values;
         let text = format!(r#"failed: {{"sku": "{sku}", "id": "{id}", "n": {n}}}"#);
@@ -264,6 +302,14 @@ proptest! {
         let verdict = judge_with(PERMITS_DLQ, CHARGE, &ALL[..3], &letter);
         prop_assert_eq!(passes(&verdict), letter == DEAD_LETTER, "{}", verdict);
     }
+}
+
+#[test]
+fn an_id_is_no_copy_of_a_record_whose_other_fields_are_null() {
+    let record = content("value.id=order-3 value.amount=null");
+    assert!(!quotes("order-3", &record));
+    assert!(quotes("{'id': 'order-3'}", &record));
+    assert!(!has_subtree(&whole(&content("error=invalid")), &content("value.amount=null")));
 }
 
 #[test]

@@ -166,6 +166,21 @@ impl Target<'_> {
             })
     }
 
+    /// True if it has the id of a record that was sent as an unusual or a malformed one.
+    fn is_for_bad_record(&self) -> bool {
+        let facts = || self.trial.recording.observations.iter().map(|observed| &observed.fact);
+        let mut bad = facts().filter_map(|fact| {
+            let Fact::Input(input) = fact else { return None };
+            let Source::Record(Delivery { record: Some(record), .. }) = &input.source else {
+                return None;
+            };
+            let is_bad = |fact: &Fact| matches!(fact, Fact::Irregular(own, _) if own == record);
+            facts().any(is_bad).then_some(&input.content.fields)
+        });
+        let ids = self.ids();
+        bad.any(|fields| fields.iter().any(|field| ids.contains(&field.value)))
+    }
+
     /// Returns the patterns that the contract has for a field.
     fn patterns(&self, field: &Field) -> Vec<&String> {
         let name = &*self.output.destination;
@@ -502,6 +517,8 @@ fn attempt(
         _ if permits_further && (mutation == Add || before.duplicate.is_some()) => return None,
         // One of two equal outputs may go.
         Drop if before.duplicate.is_some() || before.may_have_duplicate => return None,
+        // A program may skip such a record.
+        Drop if target.is_for_bad_record() => return None,
         // An alternative in `permit` completes its record without it, and so does the dead letter of a rejected record.
         Drop if !target.is_alternative() && targets.iter().any(completes) => return None,
         Exchange => target.exchange(targets, choices)?,
