@@ -296,6 +296,30 @@ fn a_later_total_does_not_make_up_for_a_failed_send() {
     assert_has(&report, &["✗ billing loses work", "topic totals: lost"]);
 }
 
+#[test]
+#[ignore = "needs Python"]
+fn no_later_record_removes_a_leftover_lock_or_relays_a_forgotten_row() {
+    for (mode, shown) in [("locks", "further writes to table locks"), ("relays", "✗ billing loses")]
+    {
+        assert_has(&check(mode, 0, "--only=error"), &["✓ billing loses nothing"]);
+        assert_has(&check(mode, 1, "--only=error --env=BUG=yes"), &[shown]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_stale_value_hides_no_later_loss() {
+    let samples = ["packed", "shipped", "delivered"]
+        .map(|state| SAMPLE.replace(r#""amount": 25"#, &format!(r#""state": "{state}""#)));
+    let project = Project::new(&[("main.py", PROGRAM), ("states.jsonl", &samples.join("\n"))]);
+    let check = |code, bug| {
+        let fixed = ["--env=MODE=tracks", "--records=states.jsonl", "--pairs=0", "--only=pause"];
+        project.check(code, &[&fixed[..], &[bug]].concat())
+    };
+    assert_has(&check(0, "--env=BUG=no"), &["(stale-value)", "✓ billing loses nothing"]);
+    assert_has(&check(1, "--env=BUG=yes"), &["✗ billing loses work"]);
+}
+
 const WAIVES_SHARES: &str = "--expect=the effect of unusual records on totals=best-effort";
 
 /// Sends only unusual records, whose share of the totals is waived.

@@ -96,21 +96,19 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     });
     let mut rounds: Vec<_> = rounds.collect();
     let further = further_errors(stage, &rounds);
-    // Within a burst, a later record of its key overwrites what a brief fault has lost.
-    if stage.plan.run.paced
-        && stage.outputs().any(|it| matches!(it, Standing::Judged { is_state: true, .. }))
-    {
+    // Within a burst, a later record of its key overwrites what a brief fault has lost, or removes what that has left.
+    let has_entries = stage.setup.contracts.values().any(|contract| contract.removes_entries)
+        || stage.outputs().any(|output| matches!(output, Standing::Judged { is_state: true, .. }));
+    if stage.plan.run.paced && has_entries {
         let brief = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
-            matches!(
-                it.fault,
-                Fault::Kill
-                    | Fault::Terminate
-                    | Fault::Error
-                    | Fault::BulkItem
-                    | Fault::Reset
-                    | Fault::PowerLoss
-                    | Fault::LeaderIsolated
-            )
+            use Fault::*;
+            match it.fault {
+                Kill | Terminate | Error | BulkItem | Reset | PowerLoss | LeaderIsolated => true,
+                Unavailable | Refuse | Throttle | Hang => {
+                    it.point.peer.is_some() && !it.length.is_long()
+                }
+                _ => false,
+            }
         });
         let alone: Vec<_> = brief
             .map(|it| Round {

@@ -190,9 +190,8 @@ impl Round {
             let outage = length
                 .time()
                 .filter(|_| matches!(fault, Unavailable | Refuse | Offline | ClusterOutage));
-            all.extend(
-                outage.filter(|_| !stage.has_totals()).map(|it| (index, it, (stage.probe, 500))),
-            );
+            let may_hide = stage.has_totals() || self.load == Load::Single;
+            all.extend(outage.filter(|_| !may_hide).map(|it| (index, it, (stage.probe, 500))));
         }
         all
     }

@@ -126,7 +126,7 @@ pub(crate) enum Load {
     Trickle,
     /// One by one, for longer than the usual interval of auto-commit.
     Steady,
-    /// One record, whose value in a keyed store no other overwrites.
+    /// One record, whose entries in a keyed store no other overwrites or removes.
     Single,
     /// The first records of several stories before the fault, their second ones as it hits, and the rest later.
     Interleaved,

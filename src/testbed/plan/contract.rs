@@ -343,6 +343,8 @@ pub enum Untested<'n> {
     Growth(&'n str),
     /// Whether a total in this output only looks right, because later work has made up for a lost, repeated or reordered record.
     LostRecords(&'n str),
+    /// Whether the late write of a zombie to this output erases what later records have done.
+    LateWrites(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),
     /// Whether the further writes to this total for an input that has failed are retries, or a wrong compensation.
@@ -405,6 +407,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::LostRecords(output) => {
                 write!(f, "the effect of delivery errors on {output}")
             }
+            Untested::LateWrites(output) => write!(f, "late writes to {output}"),
             Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),

@@ -75,10 +75,7 @@ impl Subject {
 
     /// Returns what is missing so far, although no checker waits for it.
     pub(super) fn awaited(&self, logs: &Logs) -> Option<Awaited> {
-        let mut left = self.ledger.writes.iter().filter(|write| write.next.is_none());
-        if left.any(|write| self.spec.must_remove(write) && propose::looks_like_work(&write.output))
-            || self.may_retry(logs)
-        {
+        if self.ledger.writes.iter().any(|write| self.is_left(write)) || self.may_retry(logs) {
             return Some(Awaited::Retry);
         } else if self.spec.required().count() == self.spec.destinations.len() {
             return None;
@@ -91,19 +88,23 @@ impl Subject {
             .then_some(Awaited::Asked)
     }
 
-    /// True if an entry is left that the serial run removes without further input, and that would be a question.
+    /// True if more entries are left to remove than the serial run has after the same input, and that would be a question.
     pub(super) fn awaits_removal(&self, logs: &Logs) -> bool {
-        let is_left = |write: &Write| {
-            write.next.is_none()
-                && write.is_lasting()
-                && self.spec.emptied_at_once.contains(&write.output.destination)
-                && propose::looks_like_work(&write.output)
-        };
         let remains = Remains { judge: &self.judge(), of: &self.name, logs };
-        self.ledger.writes.iter().any(is_left)
-            && doubtful(&remains, |topic| self.reads.contains(topic))
-                .iter()
-                .any(|(write, _)| is_left(write))
+        self.spec.transient.iter().any(|(name, transient)| {
+            let left = self.ledger.writes_to(name).filter(|write| self.is_left(write));
+            left.count() > transient.expected(&self.ledger, |work| remains.judge.class(work))
+                && doubtful(&remains, |topic| self.reads.contains(topic))
+                    .iter()
+                    .any(|(write, _)| write.output.destination == *name && self.is_left(write))
+        })
+    }
+
+    /// True if a write has left an entry that the serial run removes.
+    fn is_left(&self, write: &Write) -> bool {
+        write.next.is_none()
+            && self.spec.must_remove(write)
+            && propose::looks_like_work(&write.output)
     }
 
     /// Returns the [findings](Self::findings) of all destinations, and then what their final totals may not show.
@@ -194,6 +195,10 @@ impl Subject {
                         Excuse::Compensation => Question::waiver(
                             Untested::Compensation(&output),
                             "they are retries, and it compensates nothing",
+                        ),
+                        Excuse::LateWrite => Question::waiver(
+                            Untested::LateWrites(&output),
+                            "each record replaces the whole value",
                         ),
                         Excuse::Limit => Question::waiver(
                             Untested::Growth(&output),

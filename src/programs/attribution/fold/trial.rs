@@ -209,9 +209,7 @@ impl Attribution {
     pub fn awaits_removal(&self, sends: &Sends) -> bool {
         let logs = LazyCell::new(|| sends.lower_bound());
         let mut subjects = self.subjects.iter();
-        subjects.any(|subject| {
-            !subject.spec.emptied_at_once.is_empty() && subject.awaits_removal(&logs)
-        })
+        subjects.any(|subject| !subject.spec.transient.is_empty() && subject.awaits_removal(&logs))
     }
 
     /// Returns what is missing so far, although no checker waits for it.

@@ -32,6 +32,8 @@
 //! | `kept` | checks that an entry keeps the time or the id that it has got first |
 //! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
 //! | `unusual`, `lost` | what is known of those after unusual records, and after a lost, repeated or reordered record |
+//! | `stale` | tells a final value that lacks work from one that a zombie has set back |
+//! | `transient` | the entries that a program must remove again, such as locks |
 //! | `shares` | finds the work in a total that followed a record's alternative or rejection |
 //! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
 //! | `variations`, `sources` | how an output may follow the fields of an unusual record, and which of those it is computed from |
@@ -60,6 +62,7 @@ pub mod template;
 pub mod texts;
 pub mod times;
 pub mod totals;
+pub mod transient;
 pub mod unexpected;
 pub mod unusual;
 pub mod variables;

@@ -11,12 +11,13 @@ use crate::judge::{
     Judge,
     doubtful::Doubt,
     ids::InputIndex,
+    items::{elements, joined},
     ledger::Rejection,
     repeats::sums,
     serial::Class,
     spec::{Destination, Version},
     template::{Fields, SERIAL, differences, increment, number, quoted},
-    totals::{Excuse, Finding, Totals, elements, goal, joined, last, share},
+    totals::{Excuse, Finding, Totals, goal, last, share},
     unexpected::Remains,
 };
 

@@ -25,6 +25,7 @@ use crate::judge::{
     ledger::{DELETED, Ledger, Write},
     serial::{Class, Observed, SerialRun, topic_of},
     template::{self, Fields, Known, MASKED, Template, contrast, differences, quoted},
+    transient::Transient,
 };
 
 /// The most differences that are listed.
@@ -39,8 +40,8 @@ pub struct Spec {
     pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
     /// The destinations from which the serial run removes all that it writes, such as an inbox or a table of locks.
     pub(crate) emptied: BTreeMap<Arc<str>, Destination>,
-    /// Those of them in which no entry waits for a later input, as the state of a saga does.
-    pub(crate) emptied_at_once: BTreeSet<Arc<str>>,
+    /// The entries that it removes again, at those and at other destinations.
+    pub(crate) transient: BTreeMap<Arc<str>, Transient>,
     /// The destinations that it writes only at its start, or by a timer.
     pub(crate) uncaused: BTreeMap<Arc<str>, Destination>,
     /// The layout of a batch at any other destination. Its fields have the types that they have in the inputs and outputs of the
@@ -55,6 +56,8 @@ pub struct Spec {
     pub(crate) of_start: BTreeSet<Arc<str>>,
     /// Only trials with unusual records need them.
     pub(crate) sources: OnceLock<Sources>,
+    /// Only trials with several members need it.
+    pub(crate) restored: OnceLock<Restored>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
     /// The indices of those whose outputs all go to required destinations.
@@ -145,6 +148,9 @@ pub(crate) struct SerialOutput {
 /// By sample, destination and field, the fields of the record that change it.
 pub(crate) type Sources = BTreeMap<(String, Arc<str>, String), BTreeSet<String>>;
 
+/// By sample, destination and path, whether a record that is repeated after later ones gives that field its old value.
+pub(crate) type Restored = BTreeMap<(String, Arc<str>, String), bool>;
+
 /// A value of an entry in the serial run, with its input. `None` stands for a removal.
 pub(crate) type Version = (Option<Class>, Option<Fields>);
 
@@ -215,19 +221,14 @@ impl Spec {
                 Ok(mut destination) => {
                     differences.extend(destination.apply(plan, &setup.contract.ids, run).1);
                     let standing = destination.standing();
-                    if !destination.templates.is_empty() {
-                        spec.destinations.insert(output.clone(), destination);
-                    } else if !destination.has_background {
-                        let entries = run.ledger.entries(output);
-                        let mut steps = entries.iter().flat_map(|writes| writes.windows(2));
-                        if steps
-                            .all(|pair| !pair[0].is_lasting() || pair[0].during == pair[1].during)
-                        {
-                            spec.emptied_at_once.insert(output.clone());
-                        }
+                    let transient = destination.transient(plan, run);
+                    spec.transient.extend(transient.map(|own| (output.clone(), own)));
+                    if destination.is_emptied() {
                         spec.emptied.insert(output.clone(), destination);
-                    } else {
+                    } else if destination.templates.is_empty() {
                         spec.uncaused.insert(output.clone(), destination);
+                    } else {
+                        spec.destinations.insert(output.clone(), destination);
                     }
                     standing
                 }
@@ -298,6 +299,9 @@ impl Spec {
         }
         let needs_whole_input = self.required().any(Destination::needs_whole_input);
         setup.needs_whole_input = needs_whole_input;
+        let mut writes = run.ledger.writes.iter();
+        setup.removes_entries =
+            writes.any(|write| write.output.medium != Medium::Draft && self.must_remove(write));
         setup.stateful = self.stateful(&setup.contract, run);
         setup.is_general = setup.contract.is_general()
             && self.destinations.values().all(|destination| destination.unnamed.is_empty());
@@ -491,9 +495,9 @@ impl Spec {
         self.destinations.values().filter(|own| own.asked.is_none() || !own.layout.is_permanent)
     }
 
-    /// True if a write adds an entry where the serial run leaves none.
+    /// True if a write adds an entry of a kind that the serial run removes.
     pub(crate) fn must_remove(&self, write: &Write) -> bool {
-        self.emptied.contains_key(&write.output.destination) && write.is_lasting()
+        self.transient.get(&write.output.destination).is_some_and(|own| own.has(write))
     }
 
     /// True if a write goes where no input causes any, and has other content than the contract lists there.
@@ -1000,6 +1004,20 @@ impl Destination {
         changing
             .flat_map(|(field, values)| values.into_iter().map(move |value| (field, value)))
             .any(|value| !seen.insert(value))
+    }
+
+    fn transient(&self, plan: &Plan, run: &SerialRun) -> Option<Transient> {
+        let is_shared = |writes: &[&Write]| {
+            let is_kept =
+                |pair: &[&Write]| pair[0].is_lasting() && pair[0].during != pair[1].during;
+            self.entries.is_some() && (self.is_merged || writes.windows(2).any(is_kept))
+        };
+        Transient::of(plan, run, &self.name, self.is_emptied(), is_shared)
+    }
+
+    /// True if neither an input, nor the start, nor a timer leaves anything there.
+    fn is_emptied(&self) -> bool {
+        self.templates.is_empty() && !self.has_background
     }
 
     /// True if some of it is judged only at the end.

@@ -2,40 +2,121 @@
 //!
 //! At-least-once delivery allows a zombie to repeat a write late. So if an entry would be right without the writes of zombies, only
 //! the order is violated. A write may set only some fields, so each field is followed on its own.
+//!
+//! That holds only if the late write equals a repetition of its record. A program that reads a value, changes it and stores it again
+//! erases what later records have done. Its writes look the same, so one serial run sends each record again after the later ones.
 
 use std::collections::BTreeSet;
 
 use retrial_history::{Deviation, EventId};
+use retrial_plan::{Plan, Untested};
 
 use crate::judge::{
     Judge,
-    ledger::{Input, Write},
-    spec::{Destination, Version},
-    template::{Fields, differences},
+    items::joined,
+    ledger::{Input, Receipt, Write},
+    serial::SerialRun,
+    spec::{Destination, Restored, Spec, Version},
+    template::Fields,
 };
 
-/// Says how an entry is wrong that has not gone further than in the serial run. `found` has its values in the trial.
+impl Spec {
+    /// Notes which fields a repeated record gives their old values, unless that is known. The run must send its records in order,
+    /// and then again in reverse order. It is made only if an entry of a store has several values.
+    pub fn learn_repetitions(&self, plan: &Plan, run: impl FnOnce() -> SerialRun) {
+        self.restored.get_or_init(|| {
+            let stores = Vec::from_iter(self.destinations.values().filter(|own| {
+                !own.is_topic && own.entries.iter().flatten().any(|entry| entry.len() > 1)
+            }));
+            let mut all = Restored::new();
+            if !stores.is_empty() {
+                let mut run = run();
+                run.identify(plan, &self.setup.contract);
+                stores.into_iter().for_each(|store| compare_repetitions(store, &run, &mut all));
+            }
+            all
+        });
+    }
+}
+
+/// Compares the entries that each record has written with their values after its second delivery.
+fn compare_repetitions(store: &Destination, run: &SerialRun, all: &mut Restored) {
+    let ledger = &run.ledger;
+    let receipts = ledger.inputs.iter().flat_map(|input| &input.receipts);
+    let receipts = BTreeSet::from_iter(receipts.map(|receipt| receipt.event));
+    for writes in ledger.entries(&store.name) {
+        let values = Vec::from_iter(writes.iter().map(|write| {
+            let item = write.items(&ledger.ids, &store.layout).pop()?;
+            Some(joined(&store.compared(&item.fields).unwrap_or(item.fields)))
+        }));
+        let names = BTreeSet::from_iter(values.iter().flatten().flat_map(Fields::keys));
+        let last_write = |receipt: &Receipt| {
+            let next = receipts.range(receipt.event..).nth(1);
+            writes.iter().rposition(|write| next.is_none_or(|next| write.event < *next))
+        };
+        for (input, sample) in ledger.inputs.iter().zip(&run.samples) {
+            let [first, second] = &input.receipts[..] else { continue };
+            let own = last_write(first).filter(|index| writes[*index].event > first.event);
+            let Some((old, new)) = own.zip(last_write(second)) else { continue };
+            for name in &names {
+                let place = (sample.clone(), store.name.clone(), String::clone(name));
+                let [old, new] = [old, new].map(|index| field(values[index].as_ref(), name));
+                *all.entry(place).or_insert(true) &= old == new;
+            }
+        }
+    }
+}
+
+/// True if these fields have the values that an input of the trial gives them in the serial run.
+pub(super) fn is_older(
+    judge: &Judge<'_>,
+    entry: &[Version],
+    actual: Option<&Fields>,
+    names: &[&String],
+) -> bool {
+    entry.iter().any(|version| {
+        input(judge, version).is_some()
+            && actual.is_some() == version.1.is_some()
+            && names.iter().all(|name| field(version.1.as_ref(), name) == field(actual, name))
+    })
+}
+
+/// True unless a repetition of an earlier record sets each of these fields back as a zombie has. A topic keeps the newer value too, and
+/// only their order is wrong.
+pub(super) fn may_lose_update(
+    Judge { plan, spec, .. }: &Judge<'_>,
+    destination: &Destination,
+    entry: &[Version],
+    actual: Option<&Fields>,
+    names: &[&String],
+) -> bool {
+    let is_restored = |name: &&String| {
+        let older =
+            entry.iter().filter(|(_, old)| field(old.as_ref(), name) == field(actual, name));
+        older.filter_map(|(by, _)| by.as_ref()).any(|class| {
+            let place = (class.sample(plan), destination.name.clone(), String::clone(name));
+            spec.restored.get().and_then(|all| all.get(&place)) == Some(&true)
+        })
+    };
+    !destination.is_topic
+        && !spec.setup.contract.waives(Untested::LateWrites(&destination.name))
+        && !names.iter().all(is_restored)
+}
+
+/// Says how these fields of an entry are wrong, which have not gone further than in the serial run. `found` has its values in the trial.
 pub(super) fn deviations(
     judge: &Judge<'_>,
     destination: &Destination,
     entry: &[Version],
     found: &[(&Write, Option<&Fields>)],
+    names: &[&String],
 ) -> Vec<Deviation> {
     let (Some((write, actual)), Some((_, goal))) = (found.last(), entry.last()) else {
         return vec![Deviation::Shortfall];
     };
-    let names = match (actual, goal) {
-        (Some(actual), Some(goal)) => BTreeSet::from_iter(differences(actual, goal)),
-        _ => actual.iter().copied().chain(goal).flat_map(Fields::keys).collect(),
-    };
-    let is_older = |version: &Version| {
-        input(judge, version).is_some()
-            && actual.is_some() == version.1.is_some()
-            && names.iter().all(|name| field(version.1.as_ref(), name) == field(*actual, name))
-    };
     let is_by_program =
         write.output.by != write.store || destination.is_topic || destination.is_local;
-    if !is_by_program || names.is_empty() || !entry.iter().any(is_older) {
+    if !is_by_program || names.is_empty() || !is_older(judge, entry, *actual, names) {
         return vec![Deviation::Shortfall];
     }
     // A send may take effect only after a later one.

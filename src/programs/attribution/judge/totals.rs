@@ -21,7 +21,7 @@ use crate::{
         declared::is_empty_batch,
         doubtful::Doubt,
         ids::InputIndex,
-        items::{Item, columns, payload, without_indices},
+        items::{Item, elements, joined, payload, without_indices},
         ledger::{DELETED, Input, Origin, Write},
         repeats::{Growth, is_reachable, repeated, sums},
         serial::Class,
@@ -29,7 +29,6 @@ use crate::{
         stale,
         template::{
             Fields, Known, MASKED, contrast, differences, increment, number, quoted, read_value,
-            words,
         },
         unexpected::{Leftover, Remains, surplus},
     },
@@ -66,6 +65,8 @@ pub(crate) enum Excuse {
     UnusualShares,
     /// An error may hide behind a record that was lost, repeated or reordered.
     LostRecord,
+    /// Each record replaces the whole value that a zombie has set back.
+    LateWrite,
 }
 
 impl Finding {
@@ -137,7 +138,7 @@ impl<'t> Totals<'t> {
     /// Returns what was wrong with an entry at these milestones, unless the `last` comparison has such a finding too.
     ///
     /// A program that computes each value anew corrects a wrong one with its next input, which need never come in production. A trial
-    /// goes on after a duplicate or a question, to see whether the program still works. It passes no milestone with a missing or a stale
+    /// goes on after a duplicate, a stale value or a question, to see whether the program still works. It passes no milestone with a missing
     /// value, unless only the final logs show that, and [`lost`](super::lost) asks about those.
     pub fn overwritten(&self, milestones: &[EventId], last: &[&Finding]) -> Vec<Finding> {
         let mut findings = Vec::<Finding>::new();
@@ -145,7 +146,7 @@ impl<'t> Totals<'t> {
         for milestone in milestones.iter().filter(|_| has_entries) {
             for own in (Totals { until: Some(*milestone), ..*self }).compare() {
                 let is_passed = own.unless.is_some()
-                    || matches!(own.deviation, Some(Deviation::Excess | Deviation::Unexpected));
+                    || own.deviation.is_some_and(|how| how != Deviation::Shortfall);
                 let is_known = last.iter().copied().chain(&findings).any(|other| {
                     other.deviation == own.deviation
                         && (other.unless.is_none() || other.unless == own.unless)
@@ -396,6 +397,7 @@ impl<'t> Totals<'t> {
                 let is_known = destination.unnamed.contains_key(&item.fields);
                 let is_left_out = || {
                     destination.has_background
+                        || judge.spec.must_remove(write)
                         || item.fields.contains_key(DELETED)
                         || !judge.bad_records(write).is_empty()
                 };
@@ -467,12 +469,14 @@ impl<'t> Totals<'t> {
 
     /// Also returns the entries of the trial that stand for none of the serial run.
     pub(super) fn pair<'e>(&self, entries: &'e [Entry]) -> (Pairs<'e, 't>, Vec<Versions<'t>>) {
-        let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
+        let Totals { judge: Judge { ledger, spec, .. }, destination, .. } = *self;
         let actual = ledger.entries(&destination.name).into_iter().map(|writes| -> Versions<'_> {
             let counted = self.as_stored(writes).into_iter();
             counted.map(|write| (write, write.unmatched.first().map(|item| &item.fields))).collect()
         });
-        let mut actual: Vec<_> = actual.filter(|versions| !versions.is_empty()).collect();
+        let is_compared =
+            |found: &Versions<'_>| found.last().is_some_and(|(write, _)| !spec.must_remove(write));
+        let mut actual = Vec::from_iter(actual.filter(is_compared));
         // The serial run has a merged value only after the whole story of its key, and a buffered one may never be written.
         let (pending, due): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| {
             let (by, _) = if goal(entry).is_some() { &entry[0] } else { &entry[entry.len() - 1] };
@@ -555,38 +559,11 @@ impl<'t> Totals<'t> {
                 }
                 (None, Some(goal)) => (format!("`{}` is missing", quoted(goal)), Vec::new()),
             };
-            let write = found.last().map(|(write, _)| write.event);
             if unspecified > 0 && self.is_explained(entry, last(&found), excused, unspecified) {
+                let write = found.last().map(|(write, _)| write.event);
                 findings.push(Finding::of_bad_record(what, write));
-                continue;
-            }
-            let finding = |how, mask| Finding::new(Some(how), &*what, write).unless_masked(mask);
-            let Some(beyond) = self.beyond(entry, &found) else {
-                let deviations = stale::deviations(self.judge, destination, entry, &found);
-                findings.extend(deviations.iter().map(|how| finding(*how, Vec::clone(&added))));
-                if let (Some((write, Some(value))), Some(goal)) = (found.last(), goal(entry))
-                    && deviations != [Deviation::Stale]
-                    && entry.iter().all(|(_, older)| older.as_ref() != Some(value))
-                    && let names @ [_, ..] = &differences(value, goal)[..]
-                {
-                    findings.push(Finding::wrong(write, names.iter().copied().cloned().collect()));
-                }
-                continue;
-            };
-            let growths = beyond.iter().map(|name| self.growth(entry, &found, name, excused));
-            let growths: Option<Vec<_>> = growths.collect();
-            if growths.is_some() && self.may_be_compensation(entry, excused) {
-                let what = format!(
-                    "a total is too high after an input has failed, by a retry or by a wrong compensation: {what}"
-                );
-                findings.extend([Deviation::Unexpected, Deviation::Excess].map(|how| {
-                    Finding::new(Some(how), &*what, write).unless(Excuse::Compensation)
-                }));
-                continue;
-            }
-            findings.push(finding(surplus(growths.is_some()), Vec::new()));
-            if growths.is_some_and(|all| all.contains(&Growth::Unexplained)) {
-                findings.push(finding(Deviation::Unexpected, beyond));
+            } else {
+                findings.extend(self.classify(entry, &found, excused, &what, &added));
             }
         }
         findings.extend(self.further_entries(entries, &further));
@@ -657,7 +634,7 @@ impl<'t> Totals<'t> {
         let (mut unspecified, mut findings) = (self.unspecified(), Vec::new());
         for (write, _) in actual.iter().filter_map(|found| found.last()) {
             let Some(item) = write.unmatched.first() else { continue };
-            if (!item.is_expected && self.destination.has_background)
+            if (item.named.is_empty() && !item.is_expected && self.destination.has_background)
                 || (!self.judge.bad_records(write).is_empty()
                     && item.named.iter().all(|work| self.judge.ledger.is_waived(*work)))
             {
@@ -779,12 +756,72 @@ impl<'t> Totals<'t> {
         )
     }
 
-    /// Returns the fields in which an entry differs, if all of them have gone further than in the serial run.
-    fn beyond(&self, entry: &[Version], found: &Versions<'_>) -> Option<Vec<String>> {
-        let names = Some(differences(last(found)?, goal(entry)?))
-            .filter(|names| !names.is_empty())?
-            .into_iter();
-        names.map(|name| self.is_beyond(entry, found, name)?.then(|| name.clone())).collect()
+    /// Says how an entry is wrong. Each field has either gone too far or fallen behind, since one late write may repeat a count and
+    /// set a state back. `added` has the fields that differ, if the serial run has none of them.
+    fn classify(
+        &self,
+        entry: &[Version],
+        found: &Versions<'_>,
+        excused: &BTreeSet<&Class>,
+        what: &str,
+        added: &[String],
+    ) -> Vec<Finding> {
+        let Totals { judge, destination, .. } = *self;
+        let write = found.last().map(|(write, _)| write.event);
+        let finding = |how, mask| Finding::new(Some(how), what, write).unless_masked(mask);
+        let names = match (last(found), goal(entry)) {
+            (Some(value), Some(goal)) => differences(value, goal),
+            (value, goal) => value.into_iter().chain(goal).flat_map(Fields::keys).collect(),
+        };
+        let growth = |name: &String| self.growth(entry, found, name, excused);
+        let stale = |names: &[&String]| stale::deviations(judge, destination, entry, found, names);
+        // A number that moves both ways may have gone further, or back to an older value.
+        let (grown, behind): (Vec<_>, Vec<_>) = names.iter().partition(|name| {
+            self.is_beyond(entry, found, name) == Some(true)
+                && !(stale::is_older(judge, entry, last(found), &[name])
+                    && (growth(name) != Some(Growth::Repeated)
+                        || stale(&[name]) == [Deviation::Stale]))
+        });
+        let mut findings = Vec::new();
+        if grown.is_empty() || !behind.is_empty() {
+            let deviations = stale(&behind);
+            findings.extend(deviations.iter().map(|how| finding(*how, added.to_vec())));
+            if deviations != [Deviation::Stale] {
+                if let (Some((write, Some(value))), Some(_)) = (found.last(), goal(entry))
+                    && entry.iter().all(|(_, older)| older.as_ref() != Some(value))
+                    && !names.is_empty()
+                {
+                    findings.push(Finding::wrong(write, names.into_iter().cloned().collect()));
+                }
+                return findings;
+            } else if stale::may_lose_update(judge, destination, entry, last(found), &behind) {
+                let what = format!(
+                    "a late write has set back a value that a repeated record does not, so it may have erased work: {what}"
+                );
+                findings.push(
+                    Finding::new(Some(Deviation::Shortfall), what, write).unless(Excuse::LateWrite),
+                );
+            }
+        }
+        if grown.is_empty() {
+            return findings;
+        }
+        let growths: Option<Vec<_>> = grown.iter().map(|name| growth(name)).collect();
+        if growths.is_some() && self.may_be_compensation(entry, excused) {
+            let what = format!(
+                "a total is too high after an input has failed, by a retry or by a wrong compensation: {what}"
+            );
+            findings
+                .extend([Deviation::Unexpected, Deviation::Excess].map(|how| {
+                    Finding::new(Some(how), &*what, write).unless(Excuse::Compensation)
+                }));
+            return findings;
+        }
+        findings.push(finding(surplus(growths.is_some()), Vec::new()));
+        if growths.is_some_and(|all| all.contains(&Growth::Unexplained)) {
+            findings.push(finding(Deviation::Unexpected, grown.into_iter().cloned().collect()));
+        }
+        findings
     }
 
     /// True if one of the inputs of an entry has failed, so that an excess may be its compensation.
@@ -935,24 +972,6 @@ impl<'t> Totals<'t> {
                 difference.is_some_and(|difference| all.contains(&difference))
             })
         })
-    }
-}
-
-/// Returns the fields with each list as one value: `[a, b]`.
-pub(super) fn joined(fields: &Fields) -> Fields {
-    let leaves = columns(fields).into_iter().map(|(path, values)| match fields.get(&path) {
-        Some(value) => (path, value.clone()),
-        None => (path, format!("[{}]", values.join(", "))),
-    });
-    leaves.collect()
-}
-
-/// Returns the elements of a list, or else the words of a text to which a program appends.
-pub(super) fn elements<'f>(fields: Option<&'f Fields>, name: &str) -> Vec<&'f str> {
-    let Some(value) = fields.and_then(|fields| fields.get(name)) else { return Vec::new() };
-    match value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-        Some(list) => list.split_terminator(',').map(str::trim).collect(),
-        None => words(value),
     }
 }
 

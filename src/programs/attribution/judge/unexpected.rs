@@ -127,7 +127,8 @@ impl<'r> Remains<'r> {
                 None => Leftover::Unexpected,
             }
         };
-        for write in self.writes().filter(|write| write.output.destination == destination.name) {
+        let own = self.writes().filter(|write| write.output.destination == destination.name);
+        for write in own.filter(|write| !spec.must_remove(write)) {
             for item in &write.unmatched {
                 all.extend(item.named.iter().map(|work| (write, classify(write, item, *work))));
             }
@@ -191,7 +192,7 @@ impl<'r> Remains<'r> {
                 && write.store != write.output.by
                 && write.assumptions.is_empty()
                 && (spec.setup.select(Some(&write.output.destination)).next().is_none()
-                    || spec.is_unlisted(write, &ledger.ids))
+                    || (spec.is_unlisted(write, &ledger.ids) && !spec.must_remove(write)))
         });
         self.writes().chain(replaced)
     }
@@ -310,7 +311,7 @@ impl<'r> Remains<'r> {
                 }),
                 false => is_new_removal || is_only_counted,
             };
-            return is_unaccounted && !is_for_bad_record;
+            return (is_unaccounted || spec.must_remove(write)) && !is_for_bad_record;
         }
         let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
         let is_covered = |item: &Item, work: InputIndex| {

@@ -15,11 +15,12 @@ use retrial_plan::Untested;
 use crate::judge::{
     alternatives::is_copy,
     ids::has_digit,
+    items::{elements, joined},
     ledger::{Input, Write},
     serial::Class,
     spec::{Entry, Version},
     template::{SERIAL, differences, number, quoted},
-    totals::{Excuse, Finding, Pairs, Totals, Versions, elements, goal, joined, last},
+    totals::{Excuse, Finding, Pairs, Totals, Versions, goal, last},
 };
 
 /// From here on, a double no longer changes by 1, and a 64-bit integer is about to overflow.

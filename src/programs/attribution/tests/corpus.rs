@@ -2,7 +2,16 @@
 
 #![allow(clippy::disallowed_methods, reason = "the files are the test's own")]
 
-use std::{collections::BTreeSet, fmt, fs, path::Path, sync::LazyLock, thread};
+use std::{
+    collections::BTreeSet,
+    fmt, fs,
+    path::Path,
+    sync::{
+        LazyLock, OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
+    thread,
+};
 
 use retrial_env::WallTime;
 use retrial_plan::Guarantee;
@@ -28,6 +37,7 @@ pub(super) struct Recorded {
     #[serde(default)]
     positions: EqualOutputs,
     varied: Option<Recording>,
+    repeated: Option<Recording>,
     /// The last two of those runs are added to them.
     pub trials: Vec<Trial>,
     #[serde(skip)]
@@ -79,13 +89,23 @@ impl fmt::Display for Verdict {
 }
 
 /// Maps the items on all cores.
-pub(super) fn in_parallel<T: Sync, R: Send>(items: &[T], map: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub(super) fn in_parallel<T: Sync, R: Send + Sync>(
+    items: &[T],
+    map: impl Fn(&T) -> R + Sync,
+) -> Vec<R> {
+    let (next, results) =
+        (AtomicUsize::new(0), Vec::from_iter(items.iter().map(|_| OnceLock::new())));
     thread::scope(|scope| {
-        let map = &map;
-        let spawn = |chunk| scope.spawn(move || Vec::from_iter(<[T]>::iter(chunk).map(map)));
-        let threads = Vec::from_iter(items.chunks(items.len().div_ceil(8).max(1)).map(spawn));
-        threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
-    })
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| {
+                let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                for index in indices.take_while(|index| *index < items.len()) {
+                    results[index].get_or_init(|| map(&items[index]));
+                }
+            });
+        }
+    });
+    results.into_iter().filter_map(OnceLock::into_inner).collect()
 }
 
 /// `RETRIAL_CORPUS` selects the recordings whose names contain it, and shows their details.
@@ -130,6 +150,9 @@ impl Recorded {
             self.varied
                 .iter()
                 .for_each(|run| spec.learn_sources(plan, || SerialRun::of(run, plan, name)));
+            if let Some(run) = &self.repeated {
+                spec.learn_repetitions(plan, || SerialRun::of(run, plan, name));
+            }
             (name.clone(), Arc::new(spec))
         });
         self.specs = all.collect();

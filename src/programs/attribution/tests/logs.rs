@@ -90,7 +90,7 @@ impl Fate {
 /// and the number of milestones that were reached.
 fn trial(lines: &str, program: Program, steps: &str, fates: &[Fate]) -> (String, usize) {
     let plan = plan(&format!("[contract.billing]\n{lines}"));
-    let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+    let spec = spec_of_repeatable(&plan, program);
     let mut plan = Plan::clone(&plan);
     plan.run.paced = true;
     let plan = Arc::new(plan);
@@ -455,10 +455,104 @@ fn no_further_input_follows_while_an_entry_is_left_that_needs_none() {
     assert!(awaits("", lock, left));
     assert!(!awaits("", lock, &format!("{left}; locks/0")));
     assert!(!awaits("waive.'further writes to locks' = 'a test'", lock, left));
-    // The second record of a key ends its saga.
-    let saga: Program = |record, _| match record {
-        0 | 1 => format!("locks/{record} id=order-{record}; POST id=order-{record}"),
-        _ => format!("POST id=order-{record}; locks/{}", record % 2),
+    // Every second record ends the saga of the one before, which has another key.
+    let saga: Program = |record, now| match now % 2 {
+        0 => format!("locks/{} id=order-{record}; POST id=order-{record}", now % 100),
+        _ => format!("POST id=order-{record}; locks/{}", now % 100 - 1),
     };
+    let (unfinished, next) = (format!("{left}; 1; POST id=order-1"), steps(saga, &[2], 2));
     assert!(!awaits("", saga, left));
+    assert!(awaits("", saga, &unfinished));
+    assert!(awaits("", saga, &format!("{unfinished}; {next}")));
+    assert!(!awaits("", saga, &format!("{unfinished}; locks/0; {next}")));
+}
+
+proptest! {
+    #[test]
+    fn a_leftover_lock_is_awaited_and_asked_about_whatever_shares_its_table(
+        other in select(&[
+            "",
+            "locks/done-# id=order-# kind=done",
+            "locks/done-# id=order-# kind=2",
+            "locks/all kind=sum sum=@",
+        ][..]),
+        at_start in select(&["", "locks/lease kind=lease;"][..]),
+        lock in select(&["id=order-# kind=held", "kind=held", "id=order-# kind=1", "id=order-# kind=held pid=@7"][..]),
+        is_released in any::<bool>(),
+    ) {
+        let hold = |record, now: u64| {
+            let steps = format!("locks/# {lock}; POST id=order-#; {other}");
+            write(&steps.replace('@', &(now % 100 + 1).to_string()), "", record)
+        };
+        let program = |record, now| hold(record, now) + &format!("locks/{record}");
+        let plan = plan("");
+        let run = |order: &[u64], clock| {
+            let history = history(&plan, &(at_start.to_owned() + &steps(program, order, clock)));
+            SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
+        };
+        let mut runs = [run(ALL, 100), run(&[1, 3, 0, 2], 200)];
+        let proposal = propose_with(&plan, &mut runs, || run(ALL, 300));
+        let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));
+        let last = if is_released { program(3, 403) } else { hold(3, 403) };
+        let steps = format!("{at_start} {} fault; 3; {last}", steps(program, &ALL[..3], 400));
+        let (trial, _) = apply(&plan, Some(&spec), &steps);
+        prop_assert_eq!(trial.awaits_removal(&Sends::default()), !is_released);
+        let question = r#"waive."further writes to locks" = "they do no harm""#;
+        prop_assert_eq!(findings(&plan, &spec, &steps).concat(), if is_released { "" } else { question });
+    }
+
+    /// The zombie writes the state of an older record, and may add to a count.
+    #[test]
+    fn each_field_of_a_late_write_is_judged_alone_and_a_lost_update_does_not_pass(
+        state in select(&[
+            ["new", "paid", "sent", "done"],
+            ["25", "50", "75", "100"],
+            ["120", "300", "204", "96"],
+            ["a", "a,b", "a,b,c", "a,b,c,d"],
+        ][..]),
+        [has_count, builds_on_entry, is_waived] in any::<[bool; 3]>(),
+    ) {
+        let row = |record: u64, count: u64| {
+            let count = format!("count={count}").repeat(has_count.into());
+            format!("table/0 name=all state={} {count}", state[record as usize])
+        };
+        let program = |_, now: u64| row(now % 100, now % 100 + 1);
+        let waiver = r#"waive."late writes to table" = "each record replaces the whole value""#;
+        let plan = plan(&format!("[contract.billing]\n{}", waiver.repeat(is_waived.into())));
+        let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+        // The first record creates the entry anew in any case.
+        let repeating = |record, now: u64| {
+            row(if builds_on_entry && record > 0 { now.min(3) } else { record }, now + 1)
+        };
+        spec.learn_repetitions(&plan, || run(&plan, repeating, THERE_AND_BACK, 0));
+        let all = steps(program, ALL, 400);
+        let steps = format!("fault; joins; 1; @2; joins; {all} @1; {}", row(1, 5));
+        let expected = ["Stale"].into_iter().chain(has_count.then_some("Excess"));
+        let expected = expected.chain((builds_on_entry && !is_waived).then_some(waiver));
+        prop_assert_eq!(findings(&plan, &spec, &steps), Vec::from_iter(expected));
+    }
+}
+
+/// Returns the deviations and the patches of a trial.
+fn findings(plan: &Arc<Plan>, spec: &Arc<Spec>, steps: &str) -> Vec<String> {
+    let all = fold(plan, Some(spec), steps).into_iter().filter_map(|event| match event {
+        ProgramEvent::Asked(question) => Some(question.answer.clone()),
+        ProgramEvent::Deviated { how, .. } => Some(format!("{how:?}")),
+        _ => None,
+    });
+    all.collect()
+}
+
+#[test]
+fn a_computed_number_that_falls_back_without_a_zombie_is_wrong() {
+    let price: Program =
+        |_, now| format!("table/0 name=lamp price={}", [120, 300, 204, 96][now as usize % 100]);
+    assert_eq!(judge(price, ALL, &format!("fault; {}", price(1, 1))), "Stale, Shortfall");
+}
+
+#[test]
+fn further_input_hides_no_stale_value() {
+    let (old, all) = (SUM(0, 0), steps(SUM, &ALL[..3], 400));
+    let steps = format!("fault; joins; 0; @2; joins; {all} @1; {old}; wait; @2; 3; {}", SUM(3, 3));
+    assert_eq!(with_fates("", SUM, &steps, &[]), "Stale");
 }

@@ -239,6 +239,16 @@ fn spec(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Spec {
     )
 }
 
+/// The order of the run for [`Spec::learn_repetitions`].
+const THERE_AND_BACK: &[u64] = &[0, 1, 2, 3, 3, 2, 1, 0];
+
+/// Returns the proposed spec of a program that writes the same for a repeated record.
+fn spec_of_repeatable(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Arc<Spec> {
+    let spec = spec(&proposal(plan, program).contract, program);
+    spec.learn_repetitions(plan, || run(plan, |i, _| program(i, 500 + i), THERE_AND_BACK, 0));
+    Arc::new(spec)
+}
+
 /// Returns the attribution of a trial that has not ended, and what it has derived so far.
 fn apply(plan: &Arc<Plan>, spec: Option<&Arc<Spec>>, steps: &str) -> (Attribution, Vec<Derived>) {
     let mut attribution = Attribution::new(
@@ -273,7 +283,7 @@ fn judge_with(
     rest: &str,
 ) -> String {
     let plan = plan(&format!("[contract.billing]\n{lines}"));
-    let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+    let spec = spec_of_repeatable(&plan, program);
     assert_eq!(spec.setup.problem, None);
     let (mut counts, mut found) = (BTreeMap::<_, i32>::new(), Vec::new());
     for event in fold(&plan, Some(&spec), &(steps(program, done, 400) + rest)) {

@@ -47,10 +47,10 @@ fn save(kind: &str, content: impl FnOnce() -> Value) -> Option<String> {
 pub(super) fn save_serial<'t>(
     plan: &Plan,
     names: &[String],
-    runs: impl FnOnce() -> ([&'t Trial; 3], &'t Rerun, [&'t EqualOutputs; 2], Recording),
+    runs: impl FnOnce() -> ([&'t Trial; 3], &'t Rerun, [&'t EqualOutputs; 2], [Recording; 2]),
 ) -> Option<String> {
     save("serial", || {
-        let (runs, rerun, [metadata, positions], varied) = runs();
+        let (runs, rerun, [metadata, positions], [varied, repeated]) = runs();
         let runs = runs.map(|run| recording(&run.history, &run.plan));
         json!({
             "plan": plan.with_references(),
@@ -61,6 +61,7 @@ pub(super) fn save_serial<'t>(
             "metadata": metadata,
             "positions": positions,
             "varied": varied,
+            "repeated": repeated,
         })
     })
 }

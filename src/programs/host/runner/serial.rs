@@ -94,7 +94,28 @@ pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
             spec.learn_sources(&key.0, || SerialRun::of(&varied, &key.0, name));
         }
     }
+    let repeated = LazyCell::new(|| repeat_records(&key.0, &learnt.caches, run));
+    for (name, spec) in &learnt.specs {
+        if plan.groups.get(name).is_some_and(|group| group.members.len() > 1) {
+            spec.learn_repetitions(&key.0, || SerialRun::of(&repeated, &key.0, name));
+        }
+    }
     learnt
+}
+
+/// Makes the run for [`Spec::learn_repetitions`].
+fn repeat_records(plan: &Plan, caches: &StartCaches, run: Runner) -> Recording {
+    let mut schedule = usual_schedule(plan);
+    schedule.order.retain(|(_, number)| *number < TRAINING_RECORDS);
+    schedule.order.extend(schedule.order.clone().into_iter().rev());
+    let plan = Arc::new(with_one_member(plan, false, &schedule));
+    observe(&run(&plan, 1, schedule, None, caches.clone()))
+}
+
+/// Returns the schedule of a first serial run, at the pace of the saved contracts.
+fn usual_schedule(plan: &Plan) -> Schedule {
+    let is_slow = plan.contract.values().any(|contract| contract.slow);
+    schedule(plan, false, PACES[usize::from(is_slow)])
 }
 
 /// Makes the run for [`Spec::learn_sources`].
@@ -113,9 +134,7 @@ fn vary_fields(plan: &Plan, caches: &StartCaches, run: Runner) -> Recording {
     for producer in plan.producers.values_mut().filter(|producer| !producer.is_program()) {
         producer.records = MAX_RECORDS.min(passes * samples(producer));
     }
-    let is_slow = plan.contract.values().any(|contract| contract.slow);
-    let schedule =
-        Schedule { is_varied: true, ..schedule(&plan, false, PACES[usize::from(is_slow)]) };
+    let schedule = Schedule { is_varied: true, ..usual_schedule(&plan) };
     let plan = Arc::new(with_one_member(&plan, false, &schedule));
     observe(&run(&plan, 1, schedule, None, caches.clone()))
 }
@@ -252,7 +271,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                 [&first, &second, &backlog],
                 &rerun,
                 [&metadata, &positions],
-                vary_fields(plan, &caches, run),
+                [vary_fields, repeat_records].map(|further| further(plan, &caches, run)),
             )
         });
         Learnt { specs: all, caches: caches.clone(), irregular: inconclusive, file }

@@ -61,7 +61,7 @@ struct Run {
     /// Number of transactions that the program has ended.
     ended: u64,
     backoff: Backoff,
-    /// When each record was first made, if the program resends records or they are a part of a story.
+    /// When each record was first made, if the program may resend records or they are a part of a story.
     made_at: BTreeMap<u64, WallTime>,
 }
 
@@ -143,7 +143,9 @@ impl Run {
             let clock = Arc::clone(&self.env.clock);
             while let Some(number) = pacer.begin_turn(&app.name, &*clock).await {
                 let sent = clock.now();
-                self.send(number, 1).await?;
+                let attempt = 1 + u32::from(self.made_at.contains_key(&number));
+                self.made_at.entry(number).or_insert(clock.wall_time());
+                self.send(number, attempt).await?;
                 self.await_outcomes().await?;
                 pacer.end_turn(&app.plan.topic, sent, &*clock).await;
             }

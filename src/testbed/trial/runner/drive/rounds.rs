@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use retrial_env::Instant;
-use retrial_history::{Deviation, NodeName, ProgramEvent, TrialEvent};
+use retrial_history::{NodeName, ProgramEvent, TrialEvent};
 use retrial_machines::{Order, Status};
 use retrial_plan::EventName::{self, CaughtUp, GaveUp, Quiescent};
 use retrial_plan::{GIVES_UP_WITHIN, ServiceCall};
@@ -85,8 +85,8 @@ impl Driver<'_> {
             self.host.record_hangs(self);
             return Next::End;
         }
-        // Further input might remove it in place of a sweeper. Unfinished work may need such input.
-        if self.host.awaits_removal(self) && self.is_done() {
+        // Further input might remove it in place of a sweeper. Work that is neither finished nor committed may need such input.
+        if self.host.awaits_removal(self) && (self.is_done() || progress.has_committed(machines)) {
             return Next::Wait;
         }
         let is_silent =
@@ -104,11 +104,7 @@ impl Driver<'_> {
             let is_idle = || now >= active + IDLE_AFTER && is_committed();
             let is_over = is_over && (self.host.deviations(self).is_empty() || is_idle());
             let is_due = is_over || (is_silent && !self.is_short());
-            return match is_due {
-                true if self.host.deviations(self).contains(&Deviation::Stale) => Next::End,
-                true => Next::Record(CaughtUp),
-                false => Next::Wait,
-            };
+            return if is_due { Next::Record(CaughtUp) } else { Next::Wait };
         }
         if !is_restored || nemesis.awaited_since(Quiescent).is_none() {
             return Next::Wait;
