@@ -308,16 +308,9 @@ fn no_later_record_removes_a_leftover_lock_or_relays_a_forgotten_row() {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_stale_value_hides_no_later_loss() {
-    let samples = ["packed", "shipped", "delivered"]
-        .map(|state| SAMPLE.replace(r#""amount": 25"#, &format!(r#""state": "{state}""#)));
-    let project = Project::new(&[("main.py", PROGRAM), ("states.jsonl", &samples.join("\n"))]);
-    let check = |code, bug| {
-        let fixed = ["--env=MODE=tracks", "--records=states.jsonl", "--pairs=0", "--only=pause"];
-        project.check(code, &[&fixed[..], &[bug]].concat())
-    };
-    assert_has(&check(0, "--env=BUG=no"), &["(stale-value)", "✓ billing loses nothing"]);
-    assert_has(&check(1, "--env=BUG=yes"), &["✗ billing loses work"]);
+fn fresh_input_follows_a_stale_value() {
+    let scenario = ("zombie.scenario.toml", include_str!("fixtures/programs/zombie.scenario.toml"));
+    Project::new(&[("main.py", PROGRAM), scenario]).run(0, scenario.0, "billing");
 }
 
 const WAIVES_SHARES: &str = "--expect=the effect of unusual records on totals=best-effort";

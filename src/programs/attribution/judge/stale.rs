@@ -6,7 +6,7 @@
 //! That holds only if the late write equals a repetition of its record. A program that reads a value, changes it and stores it again
 //! erases what later records have done. Its writes look the same, so one serial run sends each record again after the later ones.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::{Deviation, EventId};
 use retrial_plan::{Plan, Untested};
@@ -15,9 +15,9 @@ use crate::judge::{
     Judge,
     items::joined,
     ledger::{Input, Receipt, Write},
-    serial::SerialRun,
+    serial::{Class, SerialRun},
     spec::{Destination, Restored, Spec, Version},
-    template::Fields,
+    template::{Fields, differences},
 };
 
 impl Spec {
@@ -81,26 +81,52 @@ pub(super) fn is_older(
     })
 }
 
-/// True unless a repetition of an earlier record sets each of these fields back as a zombie has. A topic keeps the newer value too, and
-/// only their order is wrong.
+/// True unless a repetition of the zombie's own record sets each of these fields back as the zombie has. Another record may well do so,
+/// such as one that creates the entry with its defaults. A topic keeps the newer value too, and only their order is wrong.
 pub(super) fn may_lose_update(
-    Judge { plan, spec, .. }: &Judge<'_>,
+    judge @ Judge { plan, spec, .. }: &Judge<'_>,
     destination: &Destination,
     entry: &[Version],
-    actual: Option<&Fields>,
+    found: &[(&Write, Option<&Fields>)],
     names: &[&String],
 ) -> bool {
     let is_restored = |name: &&String| {
-        let older =
-            entry.iter().filter(|(_, old)| field(old.as_ref(), name) == field(actual, name));
-        older.filter_map(|(by, _)| by.as_ref()).any(|class| {
-            let place = (class.sample(plan), destination.name.clone(), String::clone(name));
-            spec.restored.get().and_then(|all| all.get(&place)) == Some(&true)
-        })
+        let runs = found.chunk_by(|(_, one), (_, other)| field(*one, name) == field(*other, name));
+        let Some(&[(write, value), ..]) = runs.last() else { return false };
+        let records = records_of(judge, entry, (write, value), name);
+        !records.is_empty()
+            && records.into_iter().all(|class| {
+                let place = (class.sample(plan), destination.name.clone(), String::clone(name));
+                spec.restored.get().and_then(|all| all.get(&place)) == Some(&true)
+            })
     };
     !destination.is_topic
         && !spec.setup.contract.waives(Untested::LateWrites(&destination.name))
         && !names.iter().all(is_restored)
+}
+
+/// Returns the records for which a zombie may have made a write that sets this field. Of those that it had lost to a successor, they
+/// leave the field like that in the serial run, and the fewest others different.
+fn records_of<'e>(
+    judge: &Judge<'_>,
+    entry: &'e [Version],
+    (write, value): (&Write, Option<&Fields>),
+    name: &str,
+) -> Vec<&'e Class> {
+    let is_lost = |input: &Input| {
+        let mut own = input.receipts.iter().filter(|own| own.machine == write.output.by);
+        own.any(|own| own.event < write.event && judge.ledger.is_zombie(input, own, write.event))
+    };
+    let mut by_distance = BTreeMap::<_, Vec<_>>::new();
+    for version @ (by, old) in entry {
+        if field(old.as_ref(), name) == field(value, name)
+            && input(judge, version).is_some_and(is_lost)
+        {
+            let distance = value.zip(old.as_ref()).map(|(new, old)| differences(new, old).len());
+            by_distance.entry(distance).or_default().extend(by);
+        }
+    }
+    by_distance.into_values().next().unwrap_or_default()
 }
 
 /// Says how these fields of an entry are wrong, which have not gone further than in the serial run. `found` has its values in the trial.

@@ -794,7 +794,7 @@ impl<'t> Totals<'t> {
                     findings.push(Finding::wrong(write, names.into_iter().cloned().collect()));
                 }
                 return findings;
-            } else if stale::may_lose_update(judge, destination, entry, last(found), &behind) {
+            } else if stale::may_lose_update(judge, destination, entry, found, &behind) {
                 let what = format!(
                     "a late write has set back a value that a repeated record does not, so it may have erased work: {what}"
                 );

@@ -544,6 +544,27 @@ fn findings(plan: &Arc<Plan>, spec: &Arc<Spec>, steps: &str) -> Vec<String> {
 }
 
 #[test]
+fn the_defaults_that_one_record_sets_excuse_no_lost_update_of_another() {
+    // The first record creates the entry, and each other one sets one flag. A repetition of those changes nothing.
+    let row =
+        |flags: u64| format!("table/0 name=all a={} b={} c={}", flags > 0, flags > 1, flags > 2);
+    let (mut plan, program) = (plan(""), |_, now: u64| row(now % 100));
+    let shop = &mut Arc::make_mut(&mut plan).producers["shop"];
+    shop.samples = vec![shop.value.clone(); ALL.len()];
+    let mut runs = [100, 200].map(|clock| run(&plan, program, ALL, clock));
+    let proposal = propose_with(&plan, &mut runs, || run(&plan, program, ALL, 300));
+    let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));
+    let repeating = |record, now: u64| row(if record > 0 { now.min(3) } else { 0 });
+    spec.learn_repetitions(&plan, || run(&plan, repeating, THERE_AND_BACK, 0));
+    for (late, is_asked) in [(0, false), (1, true), (2, true)] {
+        let all = steps(program, ALL, 400);
+        let steps = format!("fault; joins; 0; 1; 2; @2; joins; {all} @1; {}", row(late));
+        let found = findings(&plan, &spec, &steps);
+        assert_eq!((&*found[0], found.len() > 1), ("Stale", is_asked), "{late}");
+    }
+}
+
+#[test]
 fn a_computed_number_that_falls_back_without_a_zombie_is_wrong() {
     let price: Program =
         |_, now| format!("table/0 name=lamp price={}", [120, 300, 204, 96][now as usize % 100]);

@@ -108,8 +108,10 @@ fn repeat_records(plan: &Plan, caches: &StartCaches, run: Runner) -> Recording {
     let mut schedule = usual_schedule(plan);
     schedule.order.retain(|(_, number)| *number < TRAINING_RECORDS);
     schedule.order.extend(schedule.order.clone().into_iter().rev());
-    let plan = Arc::new(with_one_member(plan, false, &schedule));
-    observe(&run(&plan, 1, schedule, None, caches.clone()))
+    let mut plan = with_one_member(plan, false, &schedule);
+    // A program that rejects an old record would do so again after each restart.
+    plan.groups.values_mut().for_each(|group| group.app.restart_after = None);
+    observe(&run(&Arc::new(plan), 1, schedule, None, caches.clone()))
 }
 
 /// Returns the schedule of a first serial run, at the pace of the saved contracts.
