@@ -1,6 +1,6 @@
 //! What can be said only once all inputs and outputs are known.
 
-use std::sync::Arc;
+use std::{cell::LazyCell, sync::Arc};
 
 use retrial_history::{Change, Deviation, Medium, Output, ProgramEvent, Question, Uncertainty};
 use retrial_plan::Untested;
@@ -89,12 +89,13 @@ impl Subject {
     }
 
     /// True if more entries are left to remove than the serial run has after the same input, and that would be a question.
-    pub(super) fn awaits_removal(&self, logs: &Logs) -> bool {
-        let remains = Remains { judge: &self.judge(), of: &self.name, logs };
+    pub(super) fn awaits_removal(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
+        let judge = &self.judge();
         self.spec.transient.iter().any(|(name, transient)| {
             let left = self.ledger.writes_to(name).filter(|write| self.is_left(write));
-            left.count() > transient.expected(&self.ledger, |work| remains.judge.class(work))
-                && doubtful(&remains, |topic| self.reads.contains(topic))
+            left.count() > transient.expected(&self.ledger, |work| judge.class(work))
+                && self
+                    .doubtful(&Remains { judge, of: &self.name, logs })
                     .iter()
                     .any(|(write, _)| write.output.destination == *name && self.is_left(write))
         })
@@ -103,8 +104,25 @@ impl Subject {
     /// True if a write has left an entry that the serial run removes.
     fn is_left(&self, write: &Write) -> bool {
         write.next.is_none()
-            && self.spec.must_remove(write)
-            && propose::looks_like_work(&write.output)
+            && self.spec.may_remove(write, &self.ledger.ids)
+            && self.is_work(&write.output)
+    }
+
+    /// True if an output looks like work, or goes to a destination that is required whatever it looks like.
+    fn is_work(&self, output: &Output) -> bool {
+        propose::looks_like_work(output)
+            || self.spec.required().any(|required| required.name == output.destination)
+    }
+
+    /// Returns the writes to ask about. Every program logs its errors, and looks things up again after one. But only a destination
+    /// of the serial run is in the contract, where its owner has read what it is taken for.
+    fn doubtful<'r>(&self, remains: &Remains<'r>) -> Vec<(&'r Write, Doubt)> {
+        let mut all = doubtful(remains, |topic| self.reads.contains(topic));
+        all.retain(|(Write { output, .. }, _)| {
+            let is_new = self.spec.setup.select(Some(&output.destination)).next().is_none();
+            self.is_work(output) || (is_new && output.medium != Medium::Draft)
+        });
+        all
     }
 
     /// Returns the [findings](Self::findings) of all destinations, and then what their final totals may not show.
@@ -142,15 +160,7 @@ impl Subject {
     pub(super) fn conclude(&mut self, logs: &Logs) {
         let judge = &self.judge();
         let remains = Remains { judge, of: &self.name, logs };
-        let mut doubtful = doubtful(&remains, |topic| self.reads.contains(topic));
-        // Every program logs its errors, and looks things up again after one. But only a destination of the serial run is in
-        // the contract, where its owner has read what it is taken for.
-        doubtful.retain(|(write, _)| {
-            let Output { destination, medium, .. } = &*write.output;
-            let is_new = self.spec.setup.select(Some(destination)).next().is_none();
-            propose::looks_like_work(&write.output) || (is_new && *medium != Medium::Draft)
-        });
-        let mut questions = Questions::new(judge, &self.name, logs).all(&doubtful);
+        let mut questions = Questions::new(judge, &self.name, logs).all(&self.doubtful(&remains));
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
         let of_words = variables::check(&remains).into_iter().chain(times::check(&remains));
         for (destination, Finding { deviation, mut what, write, unless }) in

@@ -208,8 +208,7 @@ impl Attribution {
     /// True if a lock or a row of an outbox is left, whose removal by further input would hide that.
     pub fn awaits_removal(&self, sends: &Sends) -> bool {
         let logs = LazyCell::new(|| sends.lower_bound());
-        let mut subjects = self.subjects.iter();
-        subjects.any(|subject| !subject.spec.transient.is_empty() && subject.awaits_removal(&logs))
+        self.subjects.iter().any(|subject| subject.awaits_removal(&logs))
     }
 
     /// Returns what is missing so far, although no checker waits for it.

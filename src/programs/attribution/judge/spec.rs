@@ -56,8 +56,8 @@ pub struct Spec {
     pub(crate) of_start: BTreeSet<Arc<str>>,
     /// Only trials with unusual records need them.
     pub(crate) sources: OnceLock<Sources>,
-    /// Only trials with several members need it.
-    pub(crate) restored: OnceLock<Restored>,
+    /// Only trials with several members or with unusual records need them.
+    pub(crate) repetitions: OnceLock<BTreeMap<Place, Repetition>>,
     /// The hand-written entries, which are the first effects.
     pub(crate) declared: Vec<Declared>,
     /// The indices of those whose outputs all go to required destinations.
@@ -145,11 +145,22 @@ pub(crate) struct SerialOutput {
     pub fields: Fields,
 }
 
-/// By sample, destination and field, the fields of the record that change it.
-pub(crate) type Sources = BTreeMap<(String, Arc<str>, String), BTreeSet<String>>;
+/// The name of a sample, a destination, and the path of a field there.
+pub(crate) type Place = (String, Arc<str>, String);
 
-/// By sample, destination and path, whether a record that is repeated after later ones gives that field its old value.
-pub(crate) type Restored = BTreeMap<(String, Arc<str>, String), bool>;
+/// The fields of a record that change each field of its outputs.
+pub(crate) type Sources = BTreeMap<Place, BTreeSet<String>>;
+
+/// What the repetition of a record does to a field of its entry. For several records, the last variant prevails.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Repetition {
+    /// The field had its old value anyway, which shows nothing.
+    Untested,
+    /// It gives the field its old value, after a later record had changed that.
+    Restores,
+    /// It leaves the field with another value than the first delivery did.
+    Differs,
+}
 
 /// A value of an entry in the serial run, with its input. `None` stands for a removal.
 pub(crate) type Version = (Option<Class>, Option<Fields>);
@@ -299,9 +310,9 @@ impl Spec {
         }
         let needs_whole_input = self.required().any(Destination::needs_whole_input);
         setup.needs_whole_input = needs_whole_input;
-        let mut writes = run.ledger.writes.iter();
+        let mut writes = self.transient.keys().flat_map(|name| run.ledger.writes_to(name));
         setup.removes_entries =
-            writes.any(|write| write.output.medium != Medium::Draft && self.must_remove(write));
+            writes.any(|write| write.output.medium != Medium::Draft && write.is_lasting());
         setup.stateful = self.stateful(&setup.contract, run);
         setup.is_general = setup.contract.is_general()
             && self.destinations.values().all(|destination| destination.unnamed.is_empty());
@@ -498,6 +509,27 @@ impl Spec {
     /// True if a write adds an entry of a kind that the serial run removes.
     pub(crate) fn must_remove(&self, write: &Write) -> bool {
         self.transient.get(&write.output.destination).is_some_and(|own| own.has(write))
+    }
+
+    /// Like [`Self::must_remove`], and also true for a write of a trial that counts for nothing, where such an entry has no mark.
+    pub(crate) fn may_remove(&self, write: &Write, ids: &Ids) -> bool {
+        let name = &write.output.destination;
+        let is_unaccounted = |destination: &Destination| {
+            write.items(ids, &destination.layout).iter().any(|item| {
+                let needs_match = destination.entries.is_none() && !item.named.is_empty();
+                (needs_match || destination.compared(&item.fields).is_none())
+                    && !destination.is_background(item)
+            })
+        };
+        self.must_remove(write)
+            || (self.transient.get(name).is_some_and(|own| own.has_unmarked)
+                && write.is_lasting()
+                && write.matches.is_empty()
+                && self
+                    .destinations
+                    .get(name)
+                    .or(self.uncaused.get(name))
+                    .is_some_and(is_unaccounted))
     }
 
     /// True if a write goes where no input causes any, and has other content than the contract lists there.
@@ -902,8 +934,7 @@ impl Destination {
         let mut shares = BTreeMap::<_, Vec<_>>::new();
         let entries = ledger.entries(&self.name).into_iter().map(|writes| -> Entry {
             let versions = writes.into_iter().map(|write| {
-                let item = write.items(&ledger.ids, &self.layout).pop();
-                let fields = item.map(|item| self.compared(&item.fields).unwrap_or(item.fields));
+                let fields = self.value(write, &ledger.ids);
                 let by = write.during.map(|work| run.classes[work].clone());
                 by.iter().for_each(|by| {
                     shares.entry(by.clone()).or_default().push((fields.clone(), write.event))
@@ -956,6 +987,12 @@ impl Destination {
         matching.min_by_key(|compared| {
             compared.values().map(|value| value.matches(MASKED).count()).sum::<usize>()
         })
+    }
+
+    /// Returns the value that a write gives its entry, as it is compared; `None` for a removal.
+    pub fn value(&self, write: &Write, ids: &Ids) -> Option<Fields> {
+        let item = write.items(ids, &self.layout).pop()?;
+        Some(self.compared(&item.fields).unwrap_or(item.fields))
     }
 
     /// True if an item has content that the contract lists for the start or for a timer.

@@ -6,7 +6,10 @@
 //! That holds only if the late write equals a repetition of its record. A program that reads a value, changes it and stores it again
 //! erases what later records have done. Its writes look the same, so one serial run sends each record again after the later ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use retrial_history::{Deviation, EventId};
 use retrial_plan::{Plan, Untested};
@@ -16,52 +19,79 @@ use crate::judge::{
     items::joined,
     ledger::{Input, Receipt, Write},
     serial::{Class, SerialRun},
-    spec::{Destination, Restored, Spec, Version},
-    template::{Fields, differences},
+    spec::{Destination, Place, Repetition, Spec, Version},
+    template::Fields,
 };
 
 impl Spec {
-    /// Notes which fields a repeated record gives their old values, unless that is known. The run must send its records in order,
-    /// and then again in reverse order. It is made only if an entry of a store has several values.
+    /// Notes what a repeated record does to each field, unless that is known. The run must send its records in order, and then again
+    /// in reverse order. After each repetition, it should send the last record of that key, so that the next one has a value to set
+    /// back. It is made only if an entry has several values.
     pub fn learn_repetitions(&self, plan: &Plan, run: impl FnOnce() -> SerialRun) {
-        self.restored.get_or_init(|| {
-            let stores = Vec::from_iter(self.destinations.values().filter(|own| {
-                !own.is_topic && own.entries.iter().flatten().any(|entry| entry.len() > 1)
-            }));
-            let mut all = Restored::new();
-            if !stores.is_empty() {
+        self.repetitions.get_or_init(|| {
+            let is_shared =
+                |own: &&Destination| own.entries.iter().flatten().any(|entry| entry.len() > 1);
+            let run = LazyCell::new(|| {
                 let mut run = run();
                 run.identify(plan, &self.setup.contract);
-                stores.into_iter().for_each(|store| compare_repetitions(store, &run, &mut all));
+                run.ledger.merge(&self.setup.contract);
+                run
+            });
+            let mut all = BTreeMap::new();
+            for destination in self.destinations.values().filter(is_shared) {
+                compare_repetitions(destination, &run, &mut all);
             }
             all
         });
     }
 }
 
-/// Compares the entries that each record has written with their values after its second delivery.
-fn compare_repetitions(store: &Destination, run: &SerialRun, all: &mut Restored) {
+impl Judge<'_> {
+    /// Returns what the repetition of a record of this sample does to a field; `None` if no run has repeated one.
+    pub(super) fn repetition(
+        &self,
+        class: &Class,
+        destination: &Destination,
+        name: &str,
+    ) -> Option<Repetition> {
+        let place = (class.sample(self.plan), destination.name.clone(), name.to_owned());
+        self.spec.repetitions.get()?.get(&place).copied()
+    }
+}
+
+/// Compares the entries that each record has written with their values after its further deliveries.
+fn compare_repetitions(
+    destination: &Destination,
+    run: &SerialRun,
+    all: &mut BTreeMap<Place, Repetition>,
+) {
     let ledger = &run.ledger;
     let receipts = ledger.inputs.iter().flat_map(|input| &input.receipts);
     let receipts = BTreeSet::from_iter(receipts.map(|receipt| receipt.event));
-    for writes in ledger.entries(&store.name) {
-        let values = Vec::from_iter(writes.iter().map(|write| {
-            let item = write.items(&ledger.ids, &store.layout).pop()?;
-            Some(joined(&store.compared(&item.fields).unwrap_or(item.fields)))
-        }));
+    for writes in ledger.entries(&destination.name) {
+        let values =
+            writes.iter().map(|write| Some(joined(&destination.value(write, &ledger.ids)?)));
+        let values = Vec::from_iter(values);
         let names = BTreeSet::from_iter(values.iter().flatten().flat_map(Fields::keys));
-        let last_write = |receipt: &Receipt| {
-            let next = receipts.range(receipt.event..).nth(1);
-            writes.iter().rposition(|write| next.is_none_or(|next| write.event < *next))
-        };
+        // Each is a number of writes.
+        let before = |event: &EventId| writes.partition_point(|write| write.event < *event);
+        let after =
+            |receipt: &Receipt| receipts.range(receipt.event..).nth(1).map_or(writes.len(), before);
         for (input, sample) in ledger.inputs.iter().zip(&run.samples) {
-            let [first, second] = &input.receipts[..] else { continue };
-            let own = last_write(first).filter(|index| writes[*index].event > first.event);
-            let Some((old, new)) = own.zip(last_write(second)) else { continue };
-            for name in &names {
-                let place = (sample.clone(), store.name.clone(), String::clone(name));
-                let [old, new] = [old, new].map(|index| field(values[index].as_ref(), name));
-                *all.entry(place).or_insert(true) &= old == new;
+            let [first, second, ..] = &input.receipts[..] else { continue };
+            for name in names.iter().filter(|_| after(first) > before(&first.event)) {
+                let value = |count: usize| field(values[count - 1].as_ref(), name);
+                let old = value(after(first));
+                let repetition = if input.receipts.iter().any(|again| value(after(again)) != old) {
+                    Repetition::Differs
+                } else if value(before(&second.event)) != old {
+                    Repetition::Restores
+                } else {
+                    Repetition::Untested
+                };
+                let place = (sample.clone(), destination.name.clone(), String::clone(name));
+                let known = all.entry(place).or_insert(repetition);
+                *known = repetition.max(*known);
             }
         }
     }
@@ -82,9 +112,9 @@ pub(super) fn is_older(
 }
 
 /// True unless a repetition of the zombie's own record sets each of these fields back as the zombie has. Another record may well do so,
-/// such as one that creates the entry with its defaults. A topic keeps the newer value too, and only their order is wrong.
+/// such as one that creates the entry with its defaults.
 pub(super) fn may_lose_update(
-    judge @ Judge { plan, spec, .. }: &Judge<'_>,
+    judge: &Judge<'_>,
     destination: &Destination,
     entry: &[Version],
     found: &[(&Write, Option<&Fields>)],
@@ -95,18 +125,16 @@ pub(super) fn may_lose_update(
         let Some(&[(write, value), ..]) = runs.last() else { return false };
         let records = records_of(judge, entry, (write, value), name);
         !records.is_empty()
-            && records.into_iter().all(|class| {
-                let place = (class.sample(plan), destination.name.clone(), String::clone(name));
-                spec.restored.get().and_then(|all| all.get(&place)) == Some(&true)
+            && records.iter().all(|class| {
+                judge.repetition(class, destination, name) == Some(Repetition::Restores)
             })
     };
-    !destination.is_topic
-        && !spec.setup.contract.waives(Untested::LateWrites(&destination.name))
+    !judge.spec.setup.contract.waives(Untested::LateWrites(&destination.name))
         && !names.iter().all(is_restored)
 }
 
 /// Returns the records for which a zombie may have made a write that sets this field. Of those that it had lost to a successor, they
-/// leave the field like that in the serial run, and the fewest others different.
+/// leave the field like that in the serial run. If some leave the whole entry like that, only those count.
 fn records_of<'e>(
     judge: &Judge<'_>,
     entry: &'e [Version],
@@ -117,16 +145,13 @@ fn records_of<'e>(
         let mut own = input.receipts.iter().filter(|own| own.machine == write.output.by);
         own.any(|own| own.event < write.event && judge.ledger.is_zombie(input, own, write.event))
     };
-    let mut by_distance = BTreeMap::<_, Vec<_>>::new();
-    for version @ (by, old) in entry {
-        if field(old.as_ref(), name) == field(value, name)
+    let candidates = entry.iter().filter(|version| {
+        field(version.1.as_ref(), name) == field(value, name)
             && input(judge, version).is_some_and(is_lost)
-        {
-            let distance = value.zip(old.as_ref()).map(|(new, old)| differences(new, old).len());
-            by_distance.entry(distance).or_default().extend(by);
-        }
-    }
-    by_distance.into_values().next().unwrap_or_default()
+    });
+    let (equal, others): (Vec<_>, Vec<_>) = candidates.partition(|(_, old)| old.as_ref() == value);
+    let records = if equal.is_empty() { others } else { equal };
+    records.into_iter().filter_map(|(by, _)| by.as_ref()).collect()
 }
 
 /// Says how these fields of an entry are wrong, which have not gone further than in the serial run. `found` has its values in the trial.

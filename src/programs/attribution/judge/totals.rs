@@ -773,15 +773,22 @@ impl<'t> Totals<'t> {
             (Some(value), Some(goal)) => differences(value, goal),
             (value, goal) => value.into_iter().chain(goal).flat_map(Fields::keys).collect(),
         };
-        let growth = |name: &String| self.growth(entry, found, name, excused);
         let stale = |names: &[&String]| stale::deviations(judge, destination, entry, found, names);
-        // A number that moves both ways may have gone further, or back to an older value.
-        let (grown, behind): (Vec<_>, Vec<_>) = names.iter().partition(|name| {
-            self.is_beyond(entry, found, name) == Some(true)
-                && !(stale::is_older(judge, entry, last(found), &[name])
-                    && (growth(name) != Some(Growth::Repeated)
-                        || stale(&[name]) == [Deviation::Stale]))
-        });
+        let (mut grown, mut behind) = (BTreeMap::new(), Vec::new());
+        for name in names.iter().copied() {
+            let is_beyond = self.is_beyond(entry, found, name) == Some(true);
+            // A number that moves both ways may have gone further, or back to an older value.
+            let growth =
+                is_beyond.then(|| self.growth(entry, found, name, excused)).filter(|growth| {
+                    !stale::is_older(judge, entry, last(found), &[name])
+                        || (*growth == Some(Growth::Repeated)
+                            && stale(&[name]) != [Deviation::Stale])
+                });
+            match growth {
+                Some(growth) => _ = grown.insert(name, growth),
+                None => behind.push(name),
+            }
+        }
         let mut findings = Vec::new();
         if grown.is_empty() || !behind.is_empty() {
             let deviations = stale(&behind);
@@ -806,7 +813,7 @@ impl<'t> Totals<'t> {
         if grown.is_empty() {
             return findings;
         }
-        let growths: Option<Vec<_>> = grown.iter().map(|name| growth(name)).collect();
+        let growths: Option<Vec<_>> = grown.values().copied().collect();
         if growths.is_some() && self.may_be_compensation(entry, excused) {
             let what = format!(
                 "a total is too high after an input has failed, by a retry or by a wrong compensation: {what}"
@@ -819,7 +826,7 @@ impl<'t> Totals<'t> {
         }
         findings.push(finding(surplus(growths.is_some()), Vec::new()));
         if growths.is_some_and(|all| all.contains(&Growth::Unexplained)) {
-            findings.push(finding(Deviation::Unexpected, grown.into_iter().cloned().collect()));
+            findings.push(finding(Deviation::Unexpected, grown.into_keys().cloned().collect()));
         }
         findings
     }

@@ -26,6 +26,8 @@ type Token = (String, String);
 pub(crate) struct Transient {
     /// What many of them have, and no other entry there; `None` if there are no others.
     marks: Option<BTreeSet<Token>>,
+    /// True if some of them have no mark, so that any entry which counts for nothing may be one.
+    pub has_unmarked: bool,
     /// How many each input has added, less those that it has removed. That is 0 for a lock, and 1 and -1 for the first and the last
     /// record of a saga. A class of several inputs has the highest.
     opened: BTreeMap<Class, isize>,
@@ -47,12 +49,13 @@ impl Transient {
                 && !is_compared(writes)
         });
         let marks = (!is_alone).then(|| marks(&removed, &others));
-        let mut own = Transient { marks, opened: BTreeMap::new() };
+        let mut own = Transient { marks, has_unmarked: false, opened: BTreeMap::new() };
         let mut changes = vec![0; run.classes.len()];
         for write in removed.iter().flatten() {
-            let existed = write.previous.is_some_and(|old| own.has(&run.ledger.writes[old]));
+            own.has_unmarked |= write.is_lasting() && !own.has(write);
+            let existed = write.previous.is_some_and(|old| run.ledger.writes[old].is_lasting());
             if let Some(work) = write.during {
-                changes[work] += isize::from(own.has(write)) - isize::from(existed);
+                changes[work] += isize::from(write.is_lasting()) - isize::from(existed);
             }
         }
         for (class, change) in run.classes.iter().zip(changes) {
@@ -61,7 +64,7 @@ impl Transient {
                 *most = change.max(*most);
             }
         }
-        own.marks.as_ref().is_none_or(|marks| !marks.is_empty()).then_some(own)
+        (is_alone || removed.iter().flatten().any(|write| write.is_lasting())).then_some(own)
     }
 
     /// True if a write to the destination sets such an entry.

@@ -311,7 +311,7 @@ impl<'r> Remains<'r> {
                 }),
                 false => is_new_removal || is_only_counted,
             };
-            return (is_unaccounted || spec.must_remove(write)) && !is_for_bad_record;
+            return (is_unaccounted || spec.may_remove(write, &ledger.ids)) && !is_for_bad_record;
         }
         let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
         let is_covered = |item: &Item, work: InputIndex| {

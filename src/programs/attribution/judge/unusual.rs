@@ -13,12 +13,10 @@ use retrial_history::{Deviation, EventId};
 use retrial_plan::Untested;
 
 use crate::judge::{
-    alternatives::is_copy,
-    ids::has_digit,
-    items::{elements, joined},
+    items::joined,
     ledger::{Input, Write},
     serial::Class,
-    spec::{Entry, Version},
+    spec::{Entry, Repetition, Version},
     template::{SERIAL, differences, number, quoted},
     totals::{Excuse, Finding, Pairs, Totals, Versions, goal, last},
 };
@@ -58,27 +56,27 @@ fn is_complete(totals: &Totals<'_>, pairs: &Pairs<'_, '_>, further: &[Versions<'
         })
 }
 
-/// True if the last record alone decides the value of each entry. The contract must take each field from that record or from
-/// nowhere, and a field that changes may neither get longer nor have a number that its record lacks.
+/// True if the last record alone decides the value of each entry. The contract must take each field from that record or from nowhere.
+/// A repeated record must set each field that it has changed as it did at first, and some record must thereby have set it back.
 fn is_overwritten(totals: &Totals<'_>, entries: &[Entry]) -> bool {
     let Totals { judge, destination, .. } = *totals;
     let mut patterns = destination.templates.iter().flat_map(|cause| cause.content.values());
-    let is_replaced = |versions: &[Version]| {
-        let [(_, Some(old)), (Some(by), Some(new))] = versions else { return true };
-        let Some(input) = judge.work(by).map(|work| &judge.ledger.inputs[work]) else {
-            return true;
-        };
-        let is_given =
-            |word: &&str| !has_digit(word) || input.slots().values().any(|own| is_copy(word, own));
-        let [old, new] = [old, new].map(joined);
-        differences(&new, &old).into_iter().all(|name| {
-            let [old, new] = [&old, &new].map(|fields| elements(Some(fields), name));
-            (old.is_empty() || new.len() <= old.len()) && new.iter().all(is_given)
+    let is_replaced = |entry: &Entry| {
+        let classes = || entry.iter().filter_map(|(by, _)| by.as_ref());
+        let mut updates = entry.array_windows().filter_map(|[(_, old), (by, new)]| {
+            Some((by.as_ref()?, [old.as_ref()?, new.as_ref()?].map(joined)))
+        });
+        updates.all(|(by, [old, new])| {
+            differences(&new, &old).into_iter().all(|name| {
+                let repetition = |class| judge.repetition(class, destination, name);
+                repetition(by).is_some_and(|own| own != Repetition::Differs)
+                    && classes().any(|class| repetition(class) == Some(Repetition::Restores))
+            })
         })
     };
     !destination.hides_shares()
         && !patterns.any(|pattern| pattern.contains("{+") || pattern.contains(SERIAL))
-        && entries.iter().flat_map(|entry| entry.windows(2)).all(is_replaced)
+        && entries.iter().all(is_replaced)
 }
 
 /// Describes a total that is below its bound.

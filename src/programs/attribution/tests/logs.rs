@@ -475,19 +475,25 @@ proptest! {
             "locks/done-# id=order-# kind=done",
             "locks/done-# id=order-# kind=2",
             "locks/all kind=sum sum=@",
+            "locks/a-# id=order-# kind=1 step=2; locks/b-# id=order-# kind=2 step=1",
         ][..]),
         at_start in select(&["", "locks/lease kind=lease;"][..]),
-        lock in select(&["id=order-# kind=held", "kind=held", "id=order-# kind=1", "id=order-# kind=held pid=@7"][..]),
+        lock in select(&["id=order-# kind=held", "kind=held", "id=order-# kind=1", "id=order-# kind=held pid=@7", "id=order-# kind=1 step=1"][..]),
+        is_named_like_log in any::<bool>(),
         is_released in any::<bool>(),
     ) {
+        // Such a file counts only if it is required, and for that a record must leave something there.
+        let table = if is_named_like_log && !other.is_empty() { "file~locks.log" } else { "locks" };
+        let (name, at_start) = (table.replace('~', " "), at_start.replace("locks", table));
         let hold = |record, now: u64| {
-            let steps = format!("locks/# {lock}; POST id=order-#; {other}");
+            let steps = format!("locks/# {lock}; POST id=order-#; {other}").replace("locks", table);
             write(&steps.replace('@', &(now % 100 + 1).to_string()), "", record)
         };
-        let program = |record, now| hold(record, now) + &format!("locks/{record}");
-        let plan = plan("");
+        let program = |record, now| hold(record, now) + &format!("{table}/{record}");
+        let required = format!("[contract.billing]\nrequire.'{name}' = 'at-least-once'");
+        let plan = plan(&required.repeat((table != "locks").into()));
         let run = |order: &[u64], clock| {
-            let history = history(&plan, &(at_start.to_owned() + &steps(program, order, clock)));
+            let history = history(&plan, &(at_start.clone() + &steps(program, order, clock)));
             SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
         };
         let mut runs = [run(ALL, 100), run(&[1, 3, 0, 2], 200)];
@@ -497,8 +503,11 @@ proptest! {
         let steps = format!("{at_start} {} fault; 3; {last}", steps(program, &ALL[..3], 400));
         let (trial, _) = apply(&plan, Some(&spec), &steps);
         prop_assert_eq!(trial.awaits_removal(&Sends::default()), !is_released);
-        let question = r#"waive."further writes to locks" = "they do no harm""#;
-        prop_assert_eq!(findings(&plan, &spec, &steps).concat(), if is_released { "" } else { question });
+        let question = format!(r#"waive."further writes to {name}" = "they do no harm""#);
+        let mut found = findings(&plan, &spec, &steps);
+        // A lock that differs from the other entries only in a combination of values may as well be work that was begun twice.
+        found.retain(|own| !(own == "Excess" && other.contains("step") && !is_released));
+        prop_assert_eq!(found.concat(), question.repeat((!is_released).into()));
     }
 
     /// The zombie writes the state of an older record, and may add to a count.
@@ -510,14 +519,15 @@ proptest! {
             ["120", "300", "204", "96"],
             ["a", "a,b", "a,b,c", "a,b,c,d"],
         ][..]),
+        table in select(&["table", "topic~states"][..]),
         [has_count, builds_on_entry, is_waived] in any::<[bool; 3]>(),
     ) {
         let row = |record: u64, count: u64| {
             let count = format!("count={count}").repeat(has_count.into());
-            format!("table/0 name=all state={} {count}", state[record as usize])
+            format!("{table}/0 key=all state={} {count}", state[record as usize])
         };
         let program = |_, now: u64| row(now % 100, now % 100 + 1);
-        let waiver = r#"waive."late writes to table" = "each record replaces the whole value""#;
+        let waiver = &format!(r#"waive."late writes to {}" = "each record replaces the whole value""#, table.replace('~', " "));
         let plan = plan(&format!("[contract.billing]\n{}", waiver.repeat(is_waived.into())));
         let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
         // The first record creates the entry anew in any case.
@@ -528,7 +538,7 @@ proptest! {
         let all = steps(program, ALL, 400);
         let steps = format!("fault; joins; 1; @2; joins; {all} @1; {}", row(1, 5));
         let expected = ["Stale"].into_iter().chain(has_count.then_some("Excess"));
-        let expected = expected.chain((builds_on_entry && !is_waived).then_some(waiver));
+        let expected = expected.chain((builds_on_entry && !is_waived).then_some(&**waiver));
         prop_assert_eq!(findings(&plan, &spec, &steps), Vec::from_iter(expected));
     }
 }
@@ -561,6 +571,41 @@ fn the_defaults_that_one_record_sets_excuse_no_lost_update_of_another() {
         let steps = format!("fault; joins; 0; 1; 2; @2; joins; {all} @1; {}", row(late));
         let found = findings(&plan, &spec, &steps);
         assert_eq!((&*found[0], found.len() > 1), ("Stale", is_asked), "{late}");
+    }
+}
+
+#[test]
+fn a_repetition_that_has_nothing_to_set_back_excuses_no_late_write() {
+    let plan = plan("");
+    let spec = Arc::new(spec(&proposal(&plan, SUM).contract, SUM));
+    // The run ends before any later record of that entry.
+    spec.learn_repetitions(&plan, || run(&plan, |_, _| SUM(0, 0), &[0, 0], 0));
+    let steps = format!("fault; joins; 0; @2; joins; {} @1; {}", steps(SUM, ALL, 400), SUM(0, 0));
+    assert!(findings(&plan, &spec, &steps).concat().contains("late writes"));
+}
+
+#[test]
+fn only_a_repetition_shows_that_an_unusual_record_has_added_nothing_to_a_value() {
+    // The samples alternate, so a program that toggles the value looks like one that sets it.
+    let (mut plan, row) =
+        (plan(""), |turn: u64| format!("table/0 name=all open={}", turn % 2 == 0));
+    let shop = &mut Arc::make_mut(&mut plan).producers["shop"];
+    shop.samples = vec![shop.value.clone(); 2];
+    let program = |_, now| row(now);
+    for toggles in [false, true] {
+        let mut runs = [100, 200].map(|clock| run(&plan, program, ALL, clock));
+        let proposal = propose_with(&plan, &mut runs, || run(&plan, program, ALL, 300));
+        let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));
+        let repeating = |record, now| row(if toggles { now } else { record });
+        spec.learn_repetitions(&plan, || run(&plan, repeating, THERE_AND_BACK, 0));
+        // The unusual record takes the place of the last but one.
+        let (first, last) = (steps(program, &ALL[..2], 400), steps(program, &ALL[3..], 403));
+        let steps = format!(
+            "{first} fault; 4 unusual value.sku=lamp value.gift=true; {}; 2; {last}",
+            row(2)
+        );
+        let found = findings(&plan, &spec, &steps).concat();
+        assert_eq!(found.contains("effect of unusual"), toggles, "{found}");
     }
 }
 

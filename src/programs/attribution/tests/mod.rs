@@ -131,6 +131,7 @@ fn history(plan: &Plan, steps: &str) -> History {
                 "log" => Medium::Printed,
                 "GET" => Medium::Query,
                 _ if name.starts_with("topic~") => Medium::Topic,
+                _ if name.starts_with("file~") => Medium::File,
                 "cache" => Medium::Expiring,
                 "POST" | "spare" => Medium::Request,
                 _ => Medium::Store,
@@ -240,7 +241,7 @@ fn spec(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Spec {
 }
 
 /// The order of the run for [`Spec::learn_repetitions`].
-const THERE_AND_BACK: &[u64] = &[0, 1, 2, 3, 3, 2, 1, 0];
+const THERE_AND_BACK: &[u64] = &[0, 1, 2, 3, 3, 2, 3, 1, 3, 0, 3];
 
 /// Returns the proposed spec of a program that writes the same for a repeated record.
 fn spec_of_repeatable(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Arc<Spec> {
@@ -283,7 +284,10 @@ fn judge_with(
     rest: &str,
 ) -> String {
     let plan = plan(&format!("[contract.billing]\n{lines}"));
-    let spec = spec_of_repeatable(&plan, program);
+    let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
+    // What depends on the clock stays as it is for a repeated record.
+    let repeating = |record, now: u64| program(record, now.min(503));
+    spec.learn_repetitions(&plan, || run(&plan, repeating, THERE_AND_BACK, 500));
     assert_eq!(spec.setup.problem, None);
     let (mut counts, mut found) = (BTreeMap::<_, i32>::new(), Vec::new());
     for event in fold(&plan, Some(&spec), &(steps(program, done, 400) + rest)) {

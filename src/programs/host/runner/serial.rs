@@ -88,15 +88,14 @@ pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
     let learnt = LEARNT.get(&key, || learn(&key.0, &key.1, run));
     let is_unusual =
         |step: &Step| matches!(step.action, Action::Send { with: Some(Irregularity::Unusual), .. });
-    if plan.steps.iter().any(is_unusual) {
-        let varied = LazyCell::new(|| vary_fields(&key.0, &learnt.caches, run));
-        for (name, spec) in &learnt.specs {
-            spec.learn_sources(&key.0, || SerialRun::of(&varied, &key.0, name));
-        }
-    }
+    let has_unusual = plan.steps.iter().any(is_unusual);
+    let varied = LazyCell::new(|| vary_fields(&key.0, &learnt.caches, run));
     let repeated = LazyCell::new(|| repeat_records(&key.0, &learnt.caches, run));
     for (name, spec) in &learnt.specs {
-        if plan.groups.get(name).is_some_and(|group| group.members.len() > 1) {
+        if has_unusual {
+            spec.learn_sources(&key.0, || SerialRun::of(&varied, &key.0, name));
+        }
+        if plan.groups.get(name).is_some_and(|group| has_unusual || group.members.len() > 1) {
             spec.learn_repetitions(&key.0, || SerialRun::of(&repeated, &key.0, name));
         }
     }
@@ -107,7 +106,16 @@ pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
 fn repeat_records(plan: &Plan, caches: &StartCaches, run: Runner) -> Recording {
     let mut schedule = usual_schedule(plan);
     schedule.order.retain(|(_, number)| *number < TRAINING_RECORDS);
-    schedule.order.extend(schedule.order.clone().into_iter().rev());
+    let mut schemas = Schemas::new(plan).expect("the plan's schemas are checked");
+    let mut last_of_key = BTreeMap::new();
+    for record @ (name, number) in schedule.order.clone().iter().rev() {
+        let generator = Generator::new(name, &plan.producers[name], &mut schemas)
+            .expect("the plan's producers are checked");
+        let key = generator.generate(*number, LATER.0).ok().and_then(|record| record.key);
+        schedule.order.push(record.clone());
+        schedule.order.extend(last_of_key.get(&key).cloned());
+        last_of_key.entry(key).or_insert_with(|| record.clone());
+    }
     let mut plan = with_one_member(plan, false, &schedule);
     // A program that rejects an old record would do so again after each restart.
     plan.groups.values_mut().for_each(|group| group.app.restart_after = None);

@@ -20,7 +20,7 @@ const MAX_SILENCES: u32 = 8;
 
 /// When the records of a serial run are sent.
 pub struct Schedule {
-    /// The producer and the number of each record. One that is listed a second time is sent again unchanged.
+    /// The producer and the number of each record. One that is listed several times is sent again unchanged.
     pub order: Vec<(String, u64)>,
     /// How long the programs run without input before the `delayed` record.
     pub delay: Duration,
