@@ -86,10 +86,8 @@ impl Tried {
     /// Returns it as an incidental round. An unknown verdict says nothing there, since its trial may have been cut short.
     pub fn incidental(mut self) -> Tried {
         for judgement in &mut self.judgements {
-            match judgement {
-                Judgement::Violated(_) => {}
-                Judgement::Asked if !self.is_unsettled => {}
-                _ => *judgement = Judgement::Skipped,
+            if !matches!(judgement, Judgement::Violated(_) | Judgement::Asked) {
+                *judgement = Judgement::Skipped;
             }
         }
         Tried { is_incidental: true, remarks: Remarks::new(), ..self }

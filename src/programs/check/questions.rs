@@ -70,6 +70,11 @@ impl Questions {
         }
     }
 
+    /// True if one with the same answer has been asked.
+    pub fn has(&self, Question { of, answer, .. }: &Question) -> bool {
+        self.all.iter().any(|asked| (&asked.question.of, &asked.question.answer) == (of, answer))
+    }
+
     /// True if some question keeps the check from passing.
     pub fn is_open(&self) -> bool {
         !self.unsampled.is_empty() || self.all.iter().any(|it| it.is_required)

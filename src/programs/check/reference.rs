@@ -81,8 +81,14 @@ impl Reference {
             }
             Err(why) => (None, why),
         };
+        // A round that has not settled may only lack the input that the next reference has.
+        let superseded = |mut tried: Tried| {
+            let asked = tried.judgements.iter_mut().filter(|own| matches!(own, Judgement::Asked));
+            asked.filter(|_| tried.is_unsettled).for_each(|own| *own = Judgement::Skipped);
+            tried.incidental()
+        };
         let first = first.map(|first| Reference {
-            tried: first.tried.into_iter().map(Tried::incidental).collect(),
+            tried: first.tried.into_iter().map(superseded).collect(),
             ..first
         });
         first.iter().for_each(|first| report(Activity::FallingBack(first)));

@@ -367,7 +367,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
     /// Runs a trial and records its rounds. Every trial of a search goes through here, so no caller can drop a result.
     ///
     /// With `known`, it is hurried, and repeated with the whole idle timeout if it ends in a failure that is neither among those
-    /// nor confirmed.
+    /// nor confirmed, or if an incidental round ends with a new question.
     fn trial(
         &self,
         job: usize,
@@ -386,7 +386,15 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         let claims = &attempt.stage.claims;
         let titles =
             Vec::from_iter(new.map(|(claim, anomaly)| claims[claim].title(anomaly.as_ref())));
-        if !titles.is_empty() {
+        let has_new_question = |tried: &Tried| {
+            let asked = &self.ledger.lock().closed.questions;
+            tried.is_unsettled
+                && is_incidental(tried)
+                && !tried.questions.iter().all(|question| asked.has(question))
+        };
+        if !titles.is_empty()
+            || (known.is_some() && has_time() && rounds.iter().any(has_new_question))
+        {
             self.update(|ledger| {
                 let settled = rounds.drain(..).filter(|tried| !tried.is_unsettled);
                 ledger.record(job, settled.map(Tried::incidental));
