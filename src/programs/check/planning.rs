@@ -35,13 +35,21 @@ const NOVELTY: u32 = 8;
 /// The most rounds that are kept to be varied.
 const MAX_CORPUS: usize = 2_000;
 
+/// True if an output is judged by its final state.
+fn has_state(stage: &Stage) -> bool {
+    stage.outputs().any(|output| matches!(output, Standing::Judged { is_state: true, .. }))
+}
+
 /// Returns a fault at each of its points at which it applies.
 fn injections(stage: &Stage, fault: Fault, points: &[Point]) -> Vec<Injection> {
     let mut all = Vec::new();
-    for &(length, aim) in fault.entry().aims {
+    let aims = fault.entry().aims.iter();
+    for &(length, aim) in aims.filter(|(_, aim)| *aim != Aim::Read || has_state(stage)) {
         for point in select(aim, points, &stage.plan) {
             let count = match stage.plan.run.paced {
                 _ if matches!(fault, Fault::FirstKill | Fault::Flaky) || aim == Aim::Topic => 1,
+                // Later records follow the first.
+                true if aim == Aim::Read => 1,
                 // Within the burst, and so early that the point occurs whatever the timing.
                 true => {
                     if point.fits(Aim::Fetch) || point.fits(Aim::Commit) {
@@ -95,15 +103,17 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         Round { faults: vec![it], load }
     });
     let mut rounds: Vec<_> = rounds.collect();
-    let further = further_errors(stage, &rounds);
-    // Within a burst, a later record of its key overwrites what a brief fault has lost, or removes what that has left.
+    let mut further = further_errors(stage, &rounds);
+    // Within a burst, a later record may overwrite what a brief fault has lost, remove what that has left, or resume the failed work.
     let has_entries = stage.setup.contracts.values().any(|contract| contract.removes_entries)
-        || stage.outputs().any(|output| matches!(output, Standing::Judged { is_state: true, .. }));
-    if stage.plan.run.paced && has_entries {
+        || has_state(stage);
+    if stage.plan.run.paced {
         let brief = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
             use Fault::*;
             match it.fault {
-                Kill | Terminate | Error | BulkItem | Reset | PowerLoss | LeaderIsolated => true,
+                Error | Reset => true,
+                _ if !has_entries => false,
+                Kill | Terminate | BulkItem | PowerLoss | LeaderIsolated => true,
                 Unavailable | Refuse | Throttle | Hang => {
                     it.point.peer.is_some() && !it.length.is_long()
                 }
@@ -119,6 +129,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         rounds.extend(alone);
     }
     rounds.extend(interleaved(stage, &rounds));
+    further.retain(|round| !rounds.contains(round));
     rounds.extend(further);
     rounds.extend(within_stories(stage, points));
     // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
@@ -130,7 +141,8 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
 }
 
 /// Returns rounds that inject a fault in the middle of a story: an error for each kind of write, which a later record may
-/// overtake, and SIGKILL after a commit. A burst brings a whole story in one poll, so the records come one by one.
+/// overtake, SIGKILL after a commit, and a pause after each kind of read. A burst brings a whole story in one poll, so the
+/// records come one by one.
 fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
     if !stage.has_stories() {
         return Vec::new();
@@ -139,8 +151,12 @@ fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
     errors.retain(|error| error.point.is_write);
     let mut kills = injections(stage, Fault::Kill, points);
     kills.retain(|kill| kill.point.fits(Aim::Commit));
-    let rounds = errors.into_iter().chain(kills).flat_map(|fault| {
-        (1..stage.pass.clamp(3, 4)).map(move |count| Round {
+    let mut pauses = injections(stage, Fault::Pause, points);
+    pauses.retain(|pause| pause.point.fits(Aim::Read) && has_state(stage));
+    let rounds = errors.into_iter().chain(kills).chain(pauses).flat_map(|fault| {
+        // The usual round has the first read.
+        let first = 1 + u64::from(fault.fault == Fault::Pause);
+        (first..stage.pass.clamp(3, 4)).map(move |count| Round {
             faults: vec![Injection { count, ..fault.clone() }],
             load: Load::Trickle,
         })

@@ -157,6 +157,7 @@ impl Point {
             Aim::Topic | Aim::Fetch => name == Polled,
             Aim::Request | Aim::Route | Aim::Bulk | Aim::Peer => name == Requested,
             Aim::Response => name == Responded && self.is_write,
+            Aim::Read => name == Responded && !self.is_write,
             Aim::Write => matches!(name, Stored | Processed | Accepted),
             Aim::Send => name == Sent,
             Aim::Append => name == Appended,

@@ -29,6 +29,7 @@ pub(crate) enum Aim {
     Bulk,
     Peer,
     Response,
+    Read,
     Write,
     Send,
     Append,
@@ -53,6 +54,7 @@ impl Aim {
             Aim::Bulk => "before a bulk request to Elasticsearch",
             Aim::Peer => "before one request to each peer",
             Aim::Response => "before the response to each kind of write",
+            Aim::Read => "after each kind of read, if several records write one entry",
             Aim::Write => "after each local write",
             Aim::Send => "at a send to each topic",
             Aim::Append => "before the response to a send",
@@ -183,7 +185,7 @@ space! {
     TerminateInOutage "terminate-in-outage" Process Burst "SIGTERM during an outage" { Own: Peer Send }
     RebalanceInOutage "rebalance-in-outage" Process Burst "a rebalance during an outage" { Own: Peer Send }
     HandoverInOutage "handover-in-outage" Process Burst "partitions that leave a member and return during an outage" { Own: Peer Send }
-    Pause "pause" Process Burst "a pause" { Session: Work CommitRequest Transaction, PollInterval: Work }
+    Pause "pause" Process Burst "a pause" { Session: Work Read CommitRequest Transaction, PollInterval: Work }
     Malformed "malformed" Input Burst "a malformed record" { Own: Topic }
     Unusual "unusual" Input Burst "an unusual record" { Own: Topic }
     Duplicate "duplicate" Input Burst "a duplicate record" { Own: Topic }
