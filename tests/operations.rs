@@ -299,11 +299,26 @@ fn a_later_total_does_not_make_up_for_a_failed_send() {
 #[test]
 #[ignore = "needs Python"]
 fn no_later_record_removes_a_leftover_lock_or_relays_a_forgotten_row() {
-    for (mode, shown) in [("locks", "further writes to table locks"), ("relays", "✗ billing loses")]
-    {
+    for (mode, shown) in [
+        ("locks", "further writes to table locks"),
+        ("relays", "✗ billing loses"),
+        ("flags_sent", "✗ billing loses"),
+    ] {
         assert_has(&check(mode, 0, "--only=error"), &["✓ billing loses nothing"]);
         assert_has(&check(mode, 1, "--only=error --env=BUG=yes"), &[shown]);
     }
+}
+
+#[test]
+#[ignore = "needs Python and Redis"]
+fn a_pause_between_a_read_and_its_write_shows_a_lost_update() {
+    let project = Project::new(&[
+        ("main.py", include_str!("../benches/corpus/services/merged_document.py")),
+        ("service.py", include_str!("../benches/corpus/services/service.py")),
+        ("records.jsonl", include_str!("../benches/corpus/services/merged_document.jsonl")),
+    ]);
+    let report = project.check(1, &["--records=records.jsonl", "--pairs=0", "--only=pause"]);
+    assert_has(&report, &["late writes to redis order:*"]);
 }
 
 #[test]

@@ -105,7 +105,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     let mut rounds: Vec<_> = rounds.collect();
     let mut further = further_errors(stage, &rounds);
     // Within a burst, a later record may overwrite what a brief fault has lost, remove what that has left, or resume the failed work.
-    let has_entries = stage.setup.contracts.values().any(|contract| contract.removes_entries)
+    let has_entries = stage.setup.contracts.values().any(|contract| contract.has_pending_entries)
         || has_state(stage);
     if stage.plan.run.paced {
         let brief = rounds.iter().map(|it| &it.faults[0]).filter(|it| {

@@ -1,8 +1,8 @@
 //! What can be said only once all inputs and outputs are known.
 
-use std::{cell::LazyCell, sync::Arc};
+use std::{cell::LazyCell, collections::BTreeMap, sync::Arc};
 
-use retrial_history::{Change, Deviation, Medium, Output, ProgramEvent, Question, Uncertainty};
+use retrial_history::{Change, Deviation, Medium, ProgramEvent, Question, Uncertainty};
 use retrial_plan::Untested;
 
 use super::subject::{Role, Subject};
@@ -88,8 +88,25 @@ impl Subject {
             .then_some(Awaited::Asked)
     }
 
+    /// True if something is left that needs no further input in the serial run: the work on an input, or an entry to remove.
+    pub(super) fn has_leftover(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
+        self.has_parked_work() || self.awaits_removal(logs)
+    }
+
+    /// True if the last input of a topic or of a caller is incomplete. The next one might make the program resume it, from an outbox or
+    /// from anywhere else. An earlier input has had that chance already.
+    fn has_parked_work(&self) -> bool {
+        let inputs = &self.ledger.inputs;
+        let due = (0..inputs.len()).filter(|work| self.is_group() || inputs[*work].is_accepted);
+        let last = BTreeMap::from_iter(due.map(|work| (inputs[work].topic(), work)));
+        self.spec.has_serial_run
+            && last.into_values().any(|work| {
+                self.is_incomplete(work) && !self.spec.deferred.contains(&self.judge().class(work))
+            })
+    }
+
     /// True if more entries are left to remove than the serial run has after the same input, and that would be a question.
-    pub(super) fn awaits_removal(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
+    fn awaits_removal(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
         let judge = &self.judge();
         self.spec.transient.iter().any(|(name, transient)| {
             let left = self.ledger.writes_to(name).filter(|write| self.is_left(write));
@@ -103,24 +120,23 @@ impl Subject {
 
     /// True if a write has left an entry that the serial run removes.
     fn is_left(&self, write: &Write) -> bool {
-        write.next.is_none()
-            && self.spec.may_remove(write, &self.ledger.ids)
-            && self.is_work(&write.output)
+        write.next.is_none() && self.spec.may_remove(write, &self.ledger.ids) && self.is_work(write)
     }
 
-    /// True if an output looks like work, or goes to a destination that is required whatever it looks like.
-    fn is_work(&self, output: &Output) -> bool {
+    /// True if a write looks like work. Whatever its name, so is one to a required destination, and a file that must be removed again.
+    fn is_work(&self, write @ Write { output, .. }: &Write) -> bool {
         propose::looks_like_work(output)
             || self.spec.required().any(|required| required.name == output.destination)
+            || (output.medium == Medium::File && self.spec.must_remove(write))
     }
 
     /// Returns the writes to ask about. Every program logs its errors, and looks things up again after one. But only a destination
     /// of the serial run is in the contract, where its owner has read what it is taken for.
     fn doubtful<'r>(&self, remains: &Remains<'r>) -> Vec<(&'r Write, Doubt)> {
         let mut all = doubtful(remains, |topic| self.reads.contains(topic));
-        all.retain(|(Write { output, .. }, _)| {
+        all.retain(|(write @ Write { output, .. }, _)| {
             let is_new = self.spec.setup.select(Some(&output.destination)).next().is_none();
-            self.is_work(output) || (is_new && output.medium != Medium::Draft)
+            self.is_work(write) || (is_new && output.medium != Medium::Draft)
         });
         all
     }
@@ -208,7 +224,7 @@ impl Subject {
                         ),
                         Excuse::LateWrite => Question::waiver(
                             Untested::LateWrites(&output),
-                            "each record replaces the whole value",
+                            "they erase no later work",
                         ),
                         Excuse::Limit => Question::waiver(
                             Untested::Growth(&output),

@@ -50,6 +50,8 @@ pub struct Spec {
     /// The same for a single output.
     pub(crate) other_single: Layout,
     pub(crate) reads: BTreeSet<Arc<str>>,
+    /// The inputs whose ids are in a required output of a later one, as in a join or a batch. They may need further input.
+    pub(crate) deferred: BTreeSet<Class>,
     /// The state in which the serial run has the id of a record.
     pub(crate) queues: BTreeSet<Arc<str>>,
     /// The outputs that it writes only before its first input, and that are state or are listed in [`ContractPlan::at_start`].
@@ -308,11 +310,23 @@ impl Spec {
                 }
             }
         }
+        let is_required =
+            |write: &&Write| self.required().any(|own| own.name == write.output.destination);
+        let required = Vec::from_iter(run.ledger.writes.iter().filter(is_required));
+        let deferred = required.iter().flat_map(|write| {
+            run.causes(write).into_iter().filter(|work| write.during != Some(*work))
+        });
+        self.deferred = deferred
+            .flat_map(|work| [run.classes[work].clone(), run.classes[work].extra(plan)])
+            .collect();
         let needs_whole_input = self.required().any(Destination::needs_whole_input);
         setup.needs_whole_input = needs_whole_input;
-        let mut writes = self.transient.keys().flat_map(|name| run.ledger.writes_to(name));
-        setup.removes_entries =
-            writes.any(|write| write.output.medium != Medium::Draft && write.is_lasting());
+        let mut removed = self.transient.keys().flat_map(|name| run.ledger.writes_to(name));
+        setup.has_pending_entries = removed
+            .any(|write| write.output.medium != Medium::Draft && write.is_lasting())
+            || required.array_windows().any(|[entry, next]| {
+                entry.output.is_stored() && entry.during == next.during && entry.store != next.store
+            });
         setup.stateful = self.stateful(&setup.contract, run);
         setup.is_general = setup.contract.is_general()
             && self.destinations.values().all(|destination| destination.unnamed.is_empty());
@@ -419,12 +433,30 @@ impl Spec {
             let why = "it overwrites entries of another service there, and a late write of that one would not show";
             all.insert(Untested::Writers(name).to_string(), why.into());
         }
+        let known = self.destinations.values().chain(self.uncaused.values());
+        for Destination { name, .. } in known.filter(|own| self.hides_leftovers(own, run)) {
+            let why = "an entry that it must remove again looks like those of its start or its timer, so a leftover would not show";
+            all.insert(Untested::Unexpected(name).to_string(), why.into());
+        }
         let uncompared = run.uncompared(plan, name, &setup.contract);
         all.extend(uncompared.map(|(what, why)| (what.to_string(), why.into())));
         all.retain(|what, _| {
             setup.contract.waiver(what).is_none() && setup.select(Some(what)).next().is_none()
         });
         all.into_iter().map(|(what, why)| Question::untested(name, what, &why)).collect()
+    }
+
+    /// True if a run removes an entry that has no mark, and that the contract would let stay as a timer's.
+    fn hides_leftovers(&self, destination: &Destination, run: &SerialRun) -> bool {
+        let Some(transient) = self.transient.get(&destination.name) else { return false };
+        let is_like_background = |write: &Write| {
+            write
+                .items(&run.ledger.ids, &destination.layout)
+                .iter()
+                .any(|item| destination.is_background(item))
+        };
+        let mut unmarked = transient.unmarked.iter().map(|index| &run.ledger.writes[*index]);
+        unmarked.any(|write| write.output.medium != Medium::Draft && is_like_background(write))
     }
 
     /// Returns [`Spec::covered`].
@@ -522,7 +554,7 @@ impl Spec {
             })
         };
         self.must_remove(write)
-            || (self.transient.get(name).is_some_and(|own| own.has_unmarked)
+            || (self.transient.get(name).is_some_and(|own| !own.unmarked.is_empty())
                 && write.is_lasting()
                 && write.matches.is_empty()
                 && self

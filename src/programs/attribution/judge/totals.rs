@@ -65,7 +65,7 @@ pub(crate) enum Excuse {
     UnusualShares,
     /// An error may hide behind a record that was lost, repeated or reordered.
     LostRecord,
-    /// Each record replaces the whole value that a zombie has set back.
+    /// The late write of a zombie erases no later work.
     LateWrite,
 }
 

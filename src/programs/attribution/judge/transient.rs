@@ -26,8 +26,8 @@ type Token = (String, String);
 pub(crate) struct Transient {
     /// What many of them have, and no other entry there; `None` if there are no others.
     marks: Option<BTreeSet<Token>>,
-    /// True if some of them have no mark, so that any entry which counts for nothing may be one.
-    pub has_unmarked: bool,
+    /// The indices of the serial run's writes that set one without a mark. If there are some, any entry that counts for nothing may be one.
+    pub unmarked: Vec<usize>,
     /// How many each input has added, less those that it has removed. That is 0 for a lock, and 1 and -1 for the first and the last
     /// record of a saga. A class of several inputs has the highest.
     opened: BTreeMap<Class, isize>,
@@ -49,13 +49,14 @@ impl Transient {
                 && !is_compared(writes)
         });
         let marks = (!is_alone).then(|| marks(&removed, &others));
-        let mut own = Transient { marks, has_unmarked: false, opened: BTreeMap::new() };
+        let mut own = Transient { marks, unmarked: Vec::new(), opened: BTreeMap::new() };
         let mut changes = vec![0; run.classes.len()];
         for write in removed.iter().flatten() {
-            own.has_unmarked |= write.is_lasting() && !own.has(write);
-            let existed = write.previous.is_some_and(|old| run.ledger.writes[old].is_lasting());
+            let old = write.previous.filter(|old| run.ledger.writes[*old].is_lasting());
+            let unmarked = old.filter(|old| !own.has(&run.ledger.writes[*old]));
+            own.unmarked.extend(unmarked);
             if let Some(work) = write.during {
-                changes[work] += isize::from(write.is_lasting()) - isize::from(existed);
+                changes[work] += isize::from(write.is_lasting()) - isize::from(old.is_some());
             }
         }
         for (class, change) in run.classes.iter().zip(changes) {
@@ -71,6 +72,11 @@ impl Transient {
     pub fn has(&self, write: &Write) -> bool {
         write.is_lasting()
             && self.marks.as_ref().is_none_or(|marks| !marks.is_disjoint(&tokens(write)))
+    }
+
+    /// True if such an input leaves one for a later input to remove.
+    pub fn is_left_by(&self, class: &Class) -> bool {
+        self.opened.get(class).is_some_and(|change| *change > 0)
     }
 
     /// Returns how many the serial run has after the inputs of a trial.

@@ -314,16 +314,21 @@ impl<'r> Remains<'r> {
             return (is_unaccounted || spec.may_remove(write, &ledger.ids)) && !is_for_bad_record;
         }
         let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
+        // A bad record excuses no lock, unless the usual records of its sample leave one too.
+        let is_excused = |work: &InputIndex| {
+            let transient = spec.transient.get(name).filter(|own| own.has(write));
+            transient.is_none_or(|own| own.is_left_by(&self.judge.class(*work)))
+        };
         let is_covered = |item: &Item, work: InputIndex| {
             // Where the serial run leaves nothing, neither does a removal or an entry that expires.
             let reached = spec.reached.get(&self.judge.class(work));
-            ledger.is_unspecified(work)
+            (ledger.is_unspecified(work) && is_excused(&work))
                 || write.matches.iter().any(|matched| matched.work == work)
                 || self.judge.is_permitted(output, item, work)
                 || reached.is_some_and(|all| !write.is_lasting() && all.contains(name))
         };
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
-            [] if is_for_bad_record => false,
+            [] if is_for_bad_record => !self.judge.bad_records(write).iter().any(is_excused),
             [] => {
                 standing.is_none()
                     || spec.must_remove(write)

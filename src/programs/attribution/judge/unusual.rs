@@ -63,10 +63,10 @@ fn is_overwritten(totals: &Totals<'_>, entries: &[Entry]) -> bool {
     let mut patterns = destination.templates.iter().flat_map(|cause| cause.content.values());
     let is_replaced = |entry: &Entry| {
         let classes = || entry.iter().filter_map(|(by, _)| by.as_ref());
-        let mut updates = entry.array_windows().filter_map(|[(_, old), (by, new)]| {
-            Some((by.as_ref()?, [old.as_ref()?, new.as_ref()?].map(joined)))
-        });
-        updates.all(|(by, [old, new])| {
+        entry.array_windows().all(|[(_, old), (by, new)]| {
+            let Some(by) = by else { return true };
+            // A removal changes every field.
+            let [old, new] = [old, new].map(|value| value.as_ref().map(joined).unwrap_or_default());
             differences(&new, &old).into_iter().all(|name| {
                 let repetition = |class| judge.repetition(class, destination, name);
                 repetition(by).is_some_and(|own| own != Repetition::Differs)

@@ -446,7 +446,7 @@ fn no_further_input_follows_while_an_entry_is_left_that_needs_none() {
     let awaits = |lines: &str, program: Program, steps: &str| {
         let plan = plan(&format!("[contract.billing]\n{lines}"));
         let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
-        apply(&plan, Some(&spec), steps).0.awaits_removal(&Sends::default())
+        apply(&plan, Some(&spec), steps).0.has_leftover(&Sends::default())
     };
     let lock: Program = |record, _| {
         format!("locks/{record} id=order-{record}; POST id=order-{record}; locks/{record}")
@@ -455,6 +455,20 @@ fn no_further_input_follows_while_an_entry_is_left_that_needs_none() {
     assert!(awaits("", lock, left));
     assert!(!awaits("", lock, &format!("{left}; locks/0")));
     assert!(!awaits("waive.'further writes to locks' = 'a test'", lock, left));
+    let flag: Program = |record, _| {
+        format!(
+            "rows/{record} id=order-{record} sent=no; POST id=order-{record}; rows/{record} id=order-{record} sent=yes"
+        )
+    };
+    assert!(awaits("", flag, "fault; 0; rows/0 id=order-0 sent=no"));
+    assert!(!awaits("", flag, &format!("fault; 0; {}", flag(0, 0))));
+    assert!(awaits("", flag, "fault; 0"));
+    assert!(!awaits("", flag, &format!("fault; 0; 1; {}", flag(1, 0))));
+    // In the serial run too, every second record gets its output only with the next.
+    let pairs: Program = |record, _| {
+        format!("POST id=order-{}; POST id=order-{record}", record ^ 1).repeat(record as usize % 2)
+    };
+    assert!(!awaits("", pairs, "fault; 0"));
     // Every second record ends the saga of the one before, which has another key.
     let saga: Program = |record, now| match now % 2 {
         0 => format!("locks/{} id=order-{record}; POST id=order-{record}", now % 100),
@@ -482,8 +496,7 @@ proptest! {
         is_named_like_log in any::<bool>(),
         is_released in any::<bool>(),
     ) {
-        // Such a file counts only if it is required, and for that a record must leave something there.
-        let table = if is_named_like_log && !other.is_empty() { "file~locks.log" } else { "locks" };
+        let table = if is_named_like_log { "file~locks.log" } else { "locks" };
         let (name, at_start) = (table.replace('~', " "), at_start.replace("locks", table));
         let hold = |record, now: u64| {
             let steps = format!("locks/# {lock}; POST id=order-#; {other}").replace("locks", table);
@@ -491,7 +504,7 @@ proptest! {
         };
         let program = |record, now| hold(record, now) + &format!("{table}/{record}");
         let required = format!("[contract.billing]\nrequire.'{name}' = 'at-least-once'");
-        let plan = plan(&required.repeat((table != "locks").into()));
+        let plan = plan(&required.repeat((is_named_like_log && !other.is_empty()).into()));
         let run = |order: &[u64], clock| {
             let history = history(&plan, &(at_start.clone() + &steps(program, order, clock)));
             SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
@@ -502,7 +515,7 @@ proptest! {
         let last = if is_released { program(3, 403) } else { hold(3, 403) };
         let steps = format!("{at_start} {} fault; 3; {last}", steps(program, &ALL[..3], 400));
         let (trial, _) = apply(&plan, Some(&spec), &steps);
-        prop_assert_eq!(trial.awaits_removal(&Sends::default()), !is_released);
+        prop_assert_eq!(trial.has_leftover(&Sends::default()), !is_released);
         let question = format!(r#"waive."further writes to {name}" = "they do no harm""#);
         let mut found = findings(&plan, &spec, &steps);
         // A lock that differs from the other entries only in a combination of values may as well be work that was begun twice.
@@ -527,7 +540,7 @@ proptest! {
             format!("{table}/0 key=all state={} {count}", state[record as usize])
         };
         let program = |_, now: u64| row(now % 100, now % 100 + 1);
-        let waiver = &format!(r#"waive."late writes to {}" = "each record replaces the whole value""#, table.replace('~', " "));
+        let waiver = &format!(r#"waive."late writes to {}" = "they erase no later work""#, table.replace('~', " "));
         let plan = plan(&format!("[contract.billing]\n{}", waiver.repeat(is_waived.into())));
         let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
         // The first record creates the entry anew in any case.
@@ -575,6 +588,16 @@ fn the_defaults_that_one_record_sets_excuse_no_lost_update_of_another() {
 }
 
 #[test]
+fn a_bad_record_excuses_no_leftover_lock() {
+    let lock: Program = |record, _| {
+        format!("locks/{record} id=order-{record}; POST id=order-{record}; locks/{record}")
+    };
+    let taken = "fault; 4 unusual value.sku=null; locks/4 id=order-4";
+    assert!(judge(lock, ALL, taken).contains("further writes to locks"));
+    assert_eq!(judge(lock, ALL, &format!("{taken}; locks/4")), "");
+}
+
+#[test]
 fn a_repetition_that_has_nothing_to_set_back_excuses_no_late_write() {
     let plan = plan("");
     let spec = Arc::new(spec(&proposal(&plan, SUM).contract, SUM));
@@ -587,12 +610,15 @@ fn a_repetition_that_has_nothing_to_set_back_excuses_no_late_write() {
 #[test]
 fn only_a_repetition_shows_that_an_unusual_record_has_added_nothing_to_a_value() {
     // The samples alternate, so a program that toggles the value looks like one that sets it.
-    let (mut plan, row) =
-        (plan(""), |turn: u64| format!("table/0 name=all open={}", turn % 2 == 0));
+    let mut plan = plan("");
     let shop = &mut Arc::make_mut(&mut plan).producers["shop"];
     shop.samples = vec![shop.value.clone(); 2];
-    let program = |_, now| row(now);
-    for toggles in [false, true] {
+    for (closed, toggles) in
+        ["name=all open=no", ""].into_iter().flat_map(|closed| [(closed, false), (closed, true)])
+    {
+        let row =
+            |turn: u64| format!("table/0 {}", ["name=all open=yes", closed][turn as usize % 2]);
+        let program = |_, now| row(now);
         let mut runs = [100, 200].map(|clock| run(&plan, program, ALL, clock));
         let proposal = propose_with(&plan, &mut runs, || run(&plan, program, ALL, 300));
         let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));

@@ -85,8 +85,8 @@ impl Driver<'_> {
             self.host.record_hangs(self);
             return Next::End;
         }
-        // Further input might remove it in place of a sweeper. Work that is neither finished nor committed may need such input.
-        if self.host.awaits_removal(self) && (self.is_done() || progress.has_committed(machines)) {
+        // Further input might deal with it in place of a sweeper. Work that is neither finished nor committed may need such input.
+        if self.host.has_leftover(self) && (self.is_done() || progress.has_committed(machines)) {
             return Next::Wait;
         }
         let is_silent =
