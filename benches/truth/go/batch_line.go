@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log"
 	"strings"
 	"time"
 
@@ -30,7 +31,10 @@ func batchLine() {
 			}
 			ledger("did", "billing", strings.Join(ids, ","))
 			fmt.Printf("stored [%s]\n", strings.Join(ids, ", "))
-			commit(client, buffer...)
+			// Committing the buffer itself would rewind a partition that has moved to another member.
+			if err := client.CommitUncommittedOffsets(ctx); err != nil {
+				log.Print("commit failed: ", err)
+			}
 			buffer = nil
 		}
 	}
