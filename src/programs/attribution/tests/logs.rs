@@ -588,6 +588,33 @@ fn the_defaults_that_one_record_sets_excuse_no_lost_update_of_another() {
 }
 
 #[test]
+fn a_lock_that_looks_like_an_entry_of_the_start_is_a_question_before_any_fault() {
+    for (kind, is_asked) in [("held", true), ("lease", false)] {
+        let program =
+            |record, _| format!("locks/{record} kind=held; POST id=order-{record}; locks/{record}");
+        let plan = plan("");
+        let run = |order: &[u64], clock| {
+            let history = history(
+                &plan,
+                &format!("locks/lease kind={kind}; {}", steps(program, order, clock)),
+            );
+            SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
+        };
+        let mut runs = [run(ALL, 100), run(&[1, 3, 0, 2], 200)];
+        let spec = propose_with(&plan, &mut runs, || run(ALL, 300)).into_spec(
+            &plan,
+            "billing",
+            &mut runs[0],
+        );
+        let mut questions = spec.setup.untested.iter();
+        assert_eq!(
+            questions.any(|question| question.answer.contains("further writes to locks")),
+            is_asked
+        );
+    }
+}
+
+#[test]
 fn a_bad_record_excuses_no_leftover_lock() {
     let lock: Program = |record, _| {
         format!("locks/{record} id=order-{record}; POST id=order-{record}; locks/{record}")
