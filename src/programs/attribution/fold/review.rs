@@ -88,14 +88,9 @@ impl Subject {
             .then_some(Awaited::Asked)
     }
 
-    /// True if something is left that needs no further input in the serial run: the work on an input, or an entry to remove.
-    pub(super) fn has_leftover(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
-        self.has_parked_work() || self.awaits_removal(logs)
-    }
-
     /// True if the last input of a topic or of a caller is incomplete. The next one might make the program resume it, from an outbox or
     /// from anywhere else. An earlier input has had that chance already.
-    fn has_parked_work(&self) -> bool {
+    pub(super) fn has_parked_work(&self) -> bool {
         let inputs = &self.ledger.inputs;
         let due = (0..inputs.len()).filter(|work| self.is_group() || inputs[*work].is_accepted);
         let last = BTreeMap::from_iter(due.map(|work| (inputs[work].topic(), work)));
@@ -106,7 +101,7 @@ impl Subject {
     }
 
     /// True if more entries are left to remove than the serial run has after the same input, and that would be a question.
-    fn awaits_removal(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
+    pub(super) fn awaits_removal(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
         let judge = &self.judge();
         self.spec.transient.iter().any(|(name, transient)| {
             let left = self.ledger.writes_to(name).filter(|write| self.is_left(write));

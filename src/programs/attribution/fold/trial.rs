@@ -205,10 +205,15 @@ impl Attribution {
         })
     }
 
-    /// True if a lock is left, or the work on the last input. Further input might deal with it, and would hide that.
-    pub fn has_leftover(&self, sends: &Sends) -> bool {
+    /// True if the work on a last input is left, and needs no further input in the serial run.
+    pub fn has_parked_work(&self) -> bool {
+        self.subjects.iter().any(Subject::has_parked_work)
+    }
+
+    /// True if a lock or a row of an outbox is left, whose removal by further input would hide that.
+    pub fn awaits_removal(&self, sends: &Sends) -> bool {
         let logs = LazyCell::new(|| sends.lower_bound());
-        self.subjects.iter().any(|subject| subject.has_leftover(&logs))
+        self.subjects.iter().any(|subject| subject.awaits_removal(&logs))
     }
 
     /// Returns what is missing so far, although no checker waits for it.

@@ -446,7 +446,8 @@ fn no_further_input_follows_while_an_entry_is_left_that_needs_none() {
     let awaits = |lines: &str, program: Program, steps: &str| {
         let plan = plan(&format!("[contract.billing]\n{lines}"));
         let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
-        apply(&plan, Some(&spec), steps).0.has_leftover(&Sends::default())
+        let (trial, _) = apply(&plan, Some(&spec), steps);
+        trial.awaits_removal(&Sends::default()) || trial.has_parked_work()
     };
     let lock: Program = |record, _| {
         format!("locks/{record} id=order-{record}; POST id=order-{record}; locks/{record}")
@@ -515,7 +516,7 @@ proptest! {
         let last = if is_released { program(3, 403) } else { hold(3, 403) };
         let steps = format!("{at_start} {} fault; 3; {last}", steps(program, &ALL[..3], 400));
         let (trial, _) = apply(&plan, Some(&spec), &steps);
-        prop_assert_eq!(trial.has_leftover(&Sends::default()), !is_released);
+        prop_assert_eq!(trial.awaits_removal(&Sends::default()), !is_released);
         let question = format!(r#"waive."further writes to {name}" = "they do no harm""#);
         let mut found = findings(&plan, &spec, &steps);
         // A lock that differs from the other entries only in a combination of values may as well be work that was begun twice.

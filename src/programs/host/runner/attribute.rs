@@ -18,7 +18,7 @@ pub(super) struct Attributor {
     last: Lock<Option<(Instant, Vec<Deviation>)>>,
     /// The same, of [`Self::awaited`].
     awaited: Lock<Option<(Instant, Option<Awaited>)>>,
-    /// The same, of [`Self::has_leftover`].
+    /// The same, of [`Self::awaits_removal`].
     removal: Lock<Option<(Instant, bool)>>,
     recorder: Recorder,
     plan: Arc<Plan>,
@@ -54,9 +54,16 @@ impl Attributor {
         self.attribution.lock().inexact_total(&self.sends.lock())
     }
 
-    /// See [`Attribution::has_leftover`].
-    pub fn has_leftover(&self, changed: Instant) -> bool {
-        cached(&self.removal, changed, || self.attribution.lock().has_leftover(&self.sends.lock()))
+    /// See [`Attribution::has_parked_work`].
+    pub fn has_parked_work(&self) -> bool {
+        self.attribution.lock().has_parked_work()
+    }
+
+    /// See [`Attribution::awaits_removal`].
+    pub fn awaits_removal(&self, changed: Instant) -> bool {
+        cached(&self.removal, changed, || {
+            self.attribution.lock().awaits_removal(&self.sends.lock())
+        })
     }
 
     /// See [`Attribution::has_obscured_totals`].

@@ -196,8 +196,12 @@ impl Host for Real {
         self.with(driver).deviations()
     }
 
-    fn has_leftover(&self, driver: &Driver<'_>) -> bool {
-        self.attributor.as_ref().is_some_and(|it| it.has_leftover(self.with(driver).changed()))
+    fn has_parked_work(&self) -> bool {
+        self.attributor.as_ref().is_some_and(|it| it.has_parked_work())
+    }
+
+    fn awaits_removal(&self, driver: &Driver<'_>) -> bool {
+        self.attributor.as_ref().is_some_and(|it| it.awaits_removal(self.with(driver).changed()))
     }
 
     fn inexact_total(&self) -> Option<Arc<str>> {

@@ -105,8 +105,13 @@ pub trait Host {
         Vec::new()
     }
 
-    /// True if something is left that should need no further input, such as a lock or the work on the last record.
-    fn has_leftover(&self, driver: &Driver<'_>) -> bool {
+    /// True if the work on the last record is left, and should need no further input.
+    fn has_parked_work(&self) -> bool {
+        false
+    }
+
+    /// True if an entry is left that a program should remove without further input, such as a lock.
+    fn awaits_removal(&self, driver: &Driver<'_>) -> bool {
         false
     }
 

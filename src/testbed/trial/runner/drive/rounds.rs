@@ -85,8 +85,8 @@ impl Driver<'_> {
             self.host.record_hangs(self);
             return Next::End;
         }
-        // Further input might deal with it in place of a sweeper. Work that is neither finished nor committed may need such input.
-        if self.host.has_leftover(self) && (self.is_done() || progress.has_committed(machines)) {
+        // Further input might remove it in place of a sweeper. Work that is neither finished nor committed may need such input.
+        if self.host.awaits_removal(self) && (self.is_done() || progress.has_committed(machines)) {
             return Next::Wait;
         }
         let is_silent =
@@ -103,7 +103,11 @@ impl Driver<'_> {
             let active = progress.with_timelines(|it| it.work.last_input.max(it.work.last_output));
             let is_idle = || now >= active + IDLE_AFTER && is_committed();
             let is_over = is_over && (self.host.deviations(self).is_empty() || is_idle());
-            let is_due = is_over || (is_silent && !self.is_short());
+            // Fresh input might also make a program resume work that it has committed, and nothing else would.
+            let is_parked = || {
+                !self.is_done() && progress.has_committed(machines) && self.host.has_parked_work()
+            };
+            let is_due = is_over || (is_silent && !self.is_short() && !is_parked());
             return if is_due { Next::Record(CaughtUp) } else { Next::Wait };
         }
         if !is_restored || nemesis.awaited_since(Quiescent).is_none() {
