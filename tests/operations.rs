@@ -302,7 +302,7 @@ fn no_later_record_removes_a_leftover_lock_or_relays_a_forgotten_row() {
     for (mode, shown) in [
         ("locks", "further writes to table locks"),
         ("relays", "✗ billing loses"),
-        ("flags_sent", "✗ billing loses"),
+        ("flags_sent", "delays of "),
     ] {
         assert_has(&check(mode, 0, "--only=error"), &["✓ billing loses nothing"]);
         assert_has(&check(mode, 1, "--only=error --env=BUG=yes"), &[shown]);

@@ -9,7 +9,7 @@ use std::{
 
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, History, MachineEvent, NodeName, Outcome, ProgramEvent,
-    RecordId, TransactionChange, TransactionResult,
+    RecordId, TransactionChange, TransactionResult, TrialEvent,
 };
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
@@ -26,6 +26,9 @@ pub struct Logs {
     /// The records whose last copy follows one that was sent later. Each has the latest such send, and its distance from that in the log.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) late: BTreeMap<RecordId, (EventId, usize)>,
+    /// The committed records whose transaction was still open at a milestone, each with the last such milestone.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) open_at: BTreeMap<RecordId, EventId>,
     /// The records that are counted although they may be missing. Only an upper bound has any.
     #[serde(skip)]
     pub(crate) unconfirmed: BTreeSet<RecordId>,
@@ -100,6 +103,8 @@ impl Send {
 struct Transaction {
     is_commit_requested: bool,
     result: Option<TransactionResult>,
+    /// The last milestone before its result.
+    open_at: Option<EventId>,
 }
 
 /// What is known during a trial about the records that programs have sent.
@@ -183,6 +188,10 @@ impl Sends {
                 let open = self.producers.get_mut(&event.node).and_then(|(_, open)| open.take());
                 return self.end(open, *result);
             }
+            EventKind::Trial(TrialEvent::Milestone { .. }) => {
+                let open = self.transactions.iter_mut().filter(|own| own.result.is_none());
+                open.for_each(|transaction| transaction.open_at = Some(event.id));
+            }
             EventKind::Machine(MachineEvent::Stopped { .. }) => {
                 _ = self.producers.remove(&event.node)
             }
@@ -203,7 +212,7 @@ impl Sends {
     fn success(&self, send: &Send) -> Success {
         let of_commit = send.transaction.map(|index| match self.transactions[index] {
             Transaction { result: Some(TransactionResult::Commit), .. } => Success::Yes,
-            Transaction { result: None, is_commit_requested: true } => Success::Maybe,
+            Transaction { result: None, is_commit_requested: true, .. } => Success::Maybe,
             _ => Success::No,
         });
         send.success.min(of_commit.unwrap_or(Success::Yes))
@@ -245,6 +254,9 @@ impl Sends {
             let is_lost = count == 0 && self.success(send) == Success::Yes;
             logs.copies.extend((count != 1).then(|| (record.clone(), count)));
             logs.lost.extend(is_lost.then(|| record.clone()));
+            let transaction = send.transaction.map(|index| &self.transactions[index]);
+            let committed = transaction.filter(|own| own.result == Some(TransactionResult::Commit));
+            logs.open_at.extend(committed.and_then(|own| Some((record.clone(), own.open_at?))));
             stored.extend(last.map(|place| (place, send.event, record)));
         }
         stored.sort();

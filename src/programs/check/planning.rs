@@ -111,9 +111,10 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         let brief = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
             use Fault::*;
             match it.fault {
-                Error | Reset => true,
-                _ if !has_entries => false,
-                Kill | Terminate | BulkItem | PowerLoss | LeaderIsolated => true,
+                Error | Reset | BulkItem | RejectRecords => true,
+                Offline => !it.length.is_long(),
+                // These cost a restart, and leave nothing for a later record unless something is stored.
+                Kill | Terminate | PowerLoss | LeaderIsolated => has_entries,
                 Unavailable | Refuse | Throttle | Hang => {
                     it.point.peer.is_some() && !it.length.is_long()
                 }

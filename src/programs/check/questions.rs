@@ -21,6 +21,12 @@ struct Asked {
     is_required: bool,
 }
 
+impl Asked {
+    fn is_like(&self, Question { of, answer, .. }: &Question) -> bool {
+        (&self.question.of, &self.question.answer) == (of, answer)
+    }
+}
+
 /// The questions of a check.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Questions {
@@ -58,10 +64,7 @@ impl Questions {
 
     /// Adds a question of a round with these faults.
     pub fn add(&mut self, question: &Question, faults: Option<Vec<Fault>>, is_required: bool) {
-        let is_same = |it: &Asked| {
-            (&it.question.of, &it.question.answer, it.is_required)
-                == (&question.of, &question.answer, is_required)
-        };
+        let is_same = |asked: &Asked| asked.is_like(question) && asked.is_required == is_required;
         if !self.all.iter().any(is_same) && (self.all.len() < MAX_QUESTIONS || !self.is_open()) {
             self.all.push(Asked { question: question.clone(), under: Vec::new(), is_required });
         }
@@ -71,8 +74,8 @@ impl Questions {
     }
 
     /// True if one with the same answer has been asked.
-    pub fn has(&self, Question { of, answer, .. }: &Question) -> bool {
-        self.all.iter().any(|asked| (&asked.question.of, &asked.question.answer) == (of, answer))
+    pub fn has(&self, question: &Question) -> bool {
+        self.all.iter().any(|asked| asked.is_like(question))
     }
 
     /// True if some question keeps the check from passing.

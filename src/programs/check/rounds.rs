@@ -182,9 +182,10 @@ impl Round {
         let mut all = Vec::new();
         for (index, Injection { fault, length, .. }) in self.faults.iter().enumerate() {
             // These take effect only after the send at which they fire, which may be the round's only one.
+            let records = if self.load == Load::Single { 1 } else { stage.burst() };
             all.extend(
                 matches!(fault, Offline | RejectRecords)
-                    .then(|| (index, Span::from_millis(1_000), (stage.burst(), 100))),
+                    .then(|| (index, Span::from_millis(1_000), (records, 100))),
             );
             // Input that arrives just after an outage can overtake the retries. But it would overwrite a lost value.
             let outage = length

@@ -21,7 +21,7 @@ pub struct ContractSetup {
     pub owed_by_topic: BTreeMap<Arc<str>, Vec<usize>>,
     /// True if a total is known only for the whole input, and not after each record.
     pub needs_whole_input: bool,
-    /// True if the program writes entries that it must remove again or that precede further work, such as locks or the rows of an outbox.
+    /// True if the program stores what it must remove again, or what precedes further work, such as a lock, a journal or the row of an outbox.
     pub has_pending_entries: bool,
     /// True if an input that the serial run does not have is judged as exactly as one that it has.
     pub is_general: bool,

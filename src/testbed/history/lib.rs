@@ -38,7 +38,7 @@ mod trial;
 pub use contract::{Breach, ContractSetup, Deviation, OutputSetup, Question, Standing};
 pub use end::{AppendedRecord, Cleaning, FinalEvent, TransactionalBatch};
 pub use event::{Event, EventKind};
-pub use event_id::EventId;
+pub use event_id::{END, EventId};
 pub use fault::FaultKind;
 pub use io::{Change, Content, EffectMatch, Field, Input, Medium, Output, Source};
 pub use message::Message;

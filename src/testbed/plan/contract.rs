@@ -345,6 +345,8 @@ pub enum Untested<'n> {
     LostRecords(&'n str),
     /// Whether the late write of a zombie to this output erases what later records have done.
     LateWrites(&'n str),
+    /// Whether a program may leave its writes to this output until further input arrives.
+    Delays(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),
     /// Whether the further writes to this total for an input that has failed are retries, or a wrong compensation.
@@ -408,6 +410,7 @@ impl std::fmt::Display for Untested<'_> {
                 write!(f, "the effect of delivery errors on {output}")
             }
             Untested::LateWrites(output) => write!(f, "late writes to {output}"),
+            Untested::Delays(output) => write!(f, "delays of {output}"),
             Untested::Order(output) => write!(f, "order of writes to {output}"),
             Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),

@@ -160,7 +160,8 @@ pub enum EventName {
     Stored,
     /// During a fault, a real program has exited with an error, or no work is left after a minute, or ten minutes have passed.
     GaveUp,
-    /// No fault is active, and the clients have done all their work or have made no progress for a minute.
+    /// No fault is active, and the clients have done all their work or have made no progress for a minute, or for the
+    /// idle timeout if a real program lacks an output.
     CaughtUp,
     /// No fault is active, every program runs, every member is in its group, and all work is done and committed. If that
     /// does not happen within `run.idle-timeout`, no further step fires. Nor does one if a total of a real program is wrong, or

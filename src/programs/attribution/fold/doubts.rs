@@ -65,7 +65,7 @@ impl Subject {
     pub(super) fn overlooked_id(&self, effect: usize) -> Option<String> {
         let entry = Some(&self.spec.declared[effect]).filter(|entry| entry.has_own_ids)?;
         let Ledger { ids, inputs, writes, .. } = &self.ledger;
-        let is_lacking = |work: InputIndex| !inputs[work].counts.contains_key(&effect);
+        let is_lacking = |work: InputIndex| !inputs[work].effects.contains_key(&effect);
         let outputs = writes.iter().map(|write| &write.output);
         let output = outputs.filter(|output| entry.is_match(output)).find(|output| {
             let is_open = self.judge().inputs_of(entry, output).is_err();

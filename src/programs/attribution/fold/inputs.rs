@@ -72,6 +72,7 @@ impl Subject {
         provenance: Option<&Provenance>,
     ) {
         let work = self.ledger.add_input(Origin::of(delivery), event.id, content);
+        self.ledger.inputs[work].owed_since.get_or_insert(event.id);
         self.ledger.add_receipt(work, event, delivery);
         let class = self.judge().class(work);
         let is_foreign = self.spec.has_serial_run && matches!(class, Class::Other(_));
@@ -262,6 +263,7 @@ impl Subject {
         for id in ids.inspect_err(|why| self.doubt(why)).unwrap_or_default() {
             let (request, at) = (self.ledger.inputs.len() as u64, self.derived.len());
             if self.declare(Origin::Numbered(self.name.clone(), request), event, "id", &id) {
+                self.ledger.inputs[request as usize].owed_since = Some(event.id);
                 let accepted = ProgramEvent::Accepted { request, id, by: output.by.clone() };
                 self.derived.insert(
                     at,

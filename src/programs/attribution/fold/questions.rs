@@ -67,6 +67,7 @@ impl<'q> Questions<'q> {
         }
         all.into_iter()
             .chain(of_inputs)
+            .chain(self.judge.delays(self.of, self.logs))
             .chain(self.of_broadcasts())
             .chain(self.of_moved_keys())
             .chain(self.of_serial_run())
@@ -169,7 +170,7 @@ impl<'q> Questions<'q> {
         let owed = self.judge.spec.owed(&class);
         let is_due = match &input.origin {
             Origin::Numbered(..) if input.receipts.is_empty() => {
-                input.is_accepted || !owed.is_empty()
+                input.owed_since.is_some() || !owed.is_empty()
             }
             Origin::Numbered(source, number) => {
                 !owed.is_empty() || self.logs.is_required(self.of, source, *number)

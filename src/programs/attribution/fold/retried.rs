@@ -4,7 +4,7 @@
 //! would be a duplicate that only the proposal has caused, so the checkers do not count it. If they follow the copy, it was for a retry.
 //! The proposal is then withdrawn, because its patch would excuse every record that a retry loses, and the copy is a further write.
 
-use retrial_history::{Change, ProgramEvent};
+use retrial_history::{Change, END, ProgramEvent};
 
 use super::{patches::is_retry_store, subject::Subject};
 use crate::{
@@ -33,7 +33,7 @@ impl Subject {
                 write.matches.retain(|other| *other != matched);
                 write.assumptions.retain(|assumed| assumed.work != work);
                 let input = &mut self.ledger.inputs[work];
-                input.counts.entry(effect).and_modify(|count| *count -= 1);
+                input.retract(effect, END);
                 input.diverted_to = None;
             }
             self.emit_about(matched, event, |of| match record {

@@ -1,6 +1,6 @@
 //! What can be said only once all inputs and outputs are known.
 
-use std::{cell::LazyCell, collections::BTreeMap, sync::Arc};
+use std::{cell::LazyCell, sync::Arc};
 
 use retrial_history::{Change, Deviation, Medium, ProgramEvent, Question, Uncertainty};
 use retrial_plan::Untested;
@@ -88,18 +88,6 @@ impl Subject {
             .then_some(Awaited::Asked)
     }
 
-    /// True if the last input of a topic or of a caller is incomplete. The next one might make the program resume it, from an outbox or
-    /// from anywhere else. An earlier input has had that chance already.
-    pub(super) fn has_parked_work(&self) -> bool {
-        let inputs = &self.ledger.inputs;
-        let due = (0..inputs.len()).filter(|work| self.is_group() || inputs[*work].is_accepted);
-        let last = BTreeMap::from_iter(due.map(|work| (inputs[work].topic(), work)));
-        self.spec.has_serial_run
-            && last.into_values().any(|work| {
-                self.is_incomplete(work) && !self.spec.deferred.contains(&self.judge().class(work))
-            })
-    }
-
     /// True if more entries are left to remove than the serial run has after the same input, and that would be a question.
     pub(super) fn awaits_removal(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
         let judge = &self.judge();
@@ -121,7 +109,7 @@ impl Subject {
     /// True if a write looks like work. Whatever its name, so is one to a required destination, and a file that must be removed again.
     fn is_work(&self, write @ Write { output, .. }: &Write) -> bool {
         propose::looks_like_work(output)
-            || self.spec.required().any(|required| required.name == output.destination)
+            || self.spec.requires(output)
             || (output.medium == Medium::File && self.spec.must_remove(write))
     }
 
@@ -306,7 +294,7 @@ impl Subject {
             self.ledger.inputs.iter().enumerate().filter(|(work, _)| self.request(*work).is_some())
         };
         let (_, effect) = self.finals().find(|(index, _)| {
-            self.has_accepted && own().all(|(_, input)| !input.counts.contains_key(index))
+            self.has_accepted && own().all(|(_, input)| !input.effects.contains_key(index))
         })?;
         Some(format!(
             "no request has had the effect {}. Compare it with `retrial run --logs`. If ids are plain numbers, name their field with `id`",

@@ -15,7 +15,7 @@ use crate::judge::{
     Judge,
     declared::Declared,
     ids::InputIndex,
-    ledger::{Ledger, Match, Origin},
+    ledger::{Ledger, Match, Occurrence, Origin},
     serial::topic_of,
     spec::Spec,
 };
@@ -216,7 +216,7 @@ impl Subject {
         write.matches.push(matched);
         self.ledger.working.insert(by.clone());
         matched.receipt.inspect(|receipt| _ = input.receipts[*receipt].effects.insert(effect));
-        *input.counts.entry(effect).or_default() += 1;
+        input.effects.entry(effect).or_default().push(Occurrence { write: index, until: None });
         if is_asked {
             return;
         }
@@ -242,7 +242,7 @@ impl Subject {
         let write = &self.ledger.writes[index];
         let (cause, is_lost) = (write.event, matches!(write.output.change, Change::Lost(_)));
         tracing::debug!(work, effect, "retracted: the entry no longer has it");
-        *self.ledger.inputs[work].counts.get_mut(&effect).expect("it was counted") -= 1;
+        self.ledger.inputs[work].retract(effect, cause);
         match self.request(work) {
             _ if self.spec.is_asked(effect) => {}
             Some(request) => self.emit(

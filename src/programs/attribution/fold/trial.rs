@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use retrial_history::{Change, Delivery, Deviation, RecordId, Source};
+use retrial_history::{Change, Delivery, Deviation, END, RecordId, Source};
 use retrial_plan::{Irregularity, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -149,7 +149,7 @@ impl Attribution {
                             .works
                             .get(&Origin::Numbered(event.node.clone(), *request))
                     {
-                        subject.ledger.inputs[*work].is_accepted = true;
+                        subject.ledger.inputs[*work].owed_since.get_or_insert(event.id);
                     }
                 }
             }
@@ -165,7 +165,7 @@ impl Attribution {
                     .for_each(|subject| subject.ledger.on_assigned(event, partitions));
             }
             Fact::Started => {
-                self.subjects.iter_mut().for_each(|subject| subject.ledger.on_restart(&event.node));
+                self.subjects.iter_mut().for_each(|subject| subject.ledger.on_restart(event));
             }
             Fact::Fault => self.has_faults = true,
             Fact::CaughtUp | Fact::ReadBack(_) => {}
@@ -205,9 +205,13 @@ impl Attribution {
         })
     }
 
-    /// True if the work on a last input is left, and needs no further input in the serial run.
-    pub fn has_parked_work(&self) -> bool {
-        self.subjects.iter().any(Subject::has_parked_work)
+    /// True if an input lacks an output that needs no further input in the serial run.
+    pub fn has_overdue_output(&self, sends: &Sends) -> bool {
+        let logs = &sends.lower_bound();
+        self.subjects.iter().any(|subject| {
+            let mut works = 0..subject.ledger.inputs.len();
+            works.any(|work| !subject.judge().overdue(work, END, logs).is_empty())
+        })
     }
 
     /// True if a lock or a row of an outbox is left, whose removal by further input would hide that.

@@ -61,17 +61,25 @@ pub(crate) struct Input {
     slots: OnceCell<Slots>,
     /// The records with which an upstream service has repeated it, with their words.
     pub repetitions: Vec<(Content, Slots)>,
-    /// True if it is a request that has been accepted.
-    pub is_accepted: bool,
+    /// The event from which its outputs are owed: the receipt of a record, the declaration of an item, or the acceptance of a request.
+    pub owed_since: Option<EventId>,
     pub rejection: Option<Rejection>,
     /// The deliveries of a record and of its copies, in order.
     pub receipts: Vec<Receipt>,
-    /// How often each effect exists.
-    pub counts: BTreeMap<usize, usize>,
+    /// The occurrences of each effect, including those that were retracted.
+    pub effects: BTreeMap<usize, Vec<Occurrence>>,
     /// The first destination to which it was diverted.
     pub diverted_to: Option<Arc<str>>,
     /// The last write that has diverted it.
     pub diverted_at: Option<EventId>,
+}
+
+/// The period in which an input has had an effect.
+pub(crate) struct Occurrence {
+    /// The index of the write that began it.
+    pub write: usize,
+    /// Its retraction.
+    pub until: Option<EventId>,
 }
 
 /// The first rejection of an input's output that asks for no retry.
@@ -116,8 +124,15 @@ impl Input {
         })
     }
 
+    /// Returns how often an effect exists.
     pub fn count(&self, effect: usize) -> usize {
-        self.counts.get(&effect).copied().unwrap_or(0)
+        self.effects.get(&effect).into_iter().flatten().filter(|own| own.until.is_none()).count()
+    }
+
+    /// Ends the latest occurrence of an effect.
+    pub fn retract(&mut self, effect: usize, at: EventId) {
+        let mut all = self.effects.get_mut(&effect).into_iter().flatten();
+        all.rfind(|own| own.until.is_none()).expect("it was counted").until = Some(at);
     }
 
     /// Returns the fields of a record's key.
@@ -355,6 +370,8 @@ pub(crate) struct Ledger {
     pub later_rounds: Vec<EventId>,
     /// The events at which all input had been processed, and the trial went on with further input.
     pub milestones: Vec<EventId>,
+    /// The starts of the machines that have received a record before.
+    pub restarts: Vec<EventId>,
     /// The machines that have worked on an input since they started.
     pub working: BTreeSet<NodeName>,
     /// The rebalances in which each machine has got or kept each partition.
@@ -386,17 +403,16 @@ impl Ledger {
                     *owner = owner.filter(|owner| *owner == work);
                 }
             }
-            let (content, counts) = (content.clone(), BTreeMap::new());
             self.inputs.push(Input {
                 origin,
                 event,
-                content,
+                content: content.clone(),
                 slots: OnceCell::new(),
                 repetitions: Vec::new(),
-                is_accepted: false,
+                owed_since: None,
                 rejection: None,
                 receipts: Vec::new(),
-                counts,
+                effects: BTreeMap::new(),
                 diverted_to: None,
                 diverted_at: None,
             });
@@ -496,10 +512,12 @@ impl Ledger {
         })
     }
 
-    pub fn on_restart(&mut self, machine: &NodeName) {
-        self.working.remove(machine);
+    pub fn on_restart(&mut self, Observation { id, node, .. }: &Observation) {
+        self.working.remove(node);
         let all = self.inputs.iter_mut().flat_map(|input| &mut input.receipts);
-        all.for_each(|receipt| receipt.is_open &= receipt.machine != *machine);
+        let own = Vec::from_iter(all.filter(|receipt| receipt.machine == *node));
+        self.restarts.extend((!own.is_empty()).then_some(*id));
+        own.into_iter().for_each(|receipt| receipt.is_open = false);
     }
 
     /// Returns its last write to the entry that an output changes.

@@ -27,6 +27,7 @@
 //! | `serial`, `retries` | the same of a serial run, without the aborted sends that it retries |
 //! | `spec` | the expected outputs of each record under a contract |
 //! | `outcomes` | the sets of those, and of alternatives, that complete a record |
+//! | `delayed` | finds the outputs that came only after further input |
 //! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
 //! | `times` | checks that a time has its distance from the clock |
 //! | `kept` | checks that an entry keeps the time or the id that it has got first |
@@ -42,6 +43,7 @@
 pub mod alternatives;
 pub mod bad_records;
 pub mod declared;
+pub mod delayed;
 pub mod doubtful;
 pub mod ids;
 pub mod intermediate;

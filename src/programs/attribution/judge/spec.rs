@@ -20,6 +20,7 @@ use retrial_plan::{
 
 use crate::judge::{
     declared::Declared,
+    delayed,
     ids::{Ids, InputIndex, Time, TimeFormat, is_time},
     items::{Item, Layout, is_masked},
     ledger::{DELETED, Ledger, Write},
@@ -50,8 +51,6 @@ pub struct Spec {
     /// The same for a single output.
     pub(crate) other_single: Layout,
     pub(crate) reads: BTreeSet<Arc<str>>,
-    /// The inputs whose ids are in a required output of a later one, as in a join or a batch. They may need further input.
-    pub(crate) deferred: BTreeSet<Class>,
     /// The state in which the serial run has the id of a record.
     pub(crate) queues: BTreeSet<Arc<str>>,
     /// The outputs that it writes only before its first input, and that are state or are listed in [`ContractPlan::at_start`].
@@ -132,6 +131,8 @@ pub(crate) struct Expected {
     pub is_named: bool,
     /// Its write in the serial run.
     pub position: EventId,
+    /// See [`delayed::prerequisite`].
+    pub prerequisite: Option<Arc<str>>,
 }
 
 /// An output of the serial run that matches a template.
@@ -192,11 +193,14 @@ impl Spec {
         ids: impl FnOnce() -> ContractPlan,
     ) -> Self {
         let declared = Declared::all(plan, name);
-        let contract = if declared.iter().all(|entry| entry.has_own_ids) {
+        let mut contract = if declared.iter().all(|entry| entry.has_own_ids) {
             ContractPlan::default()
         } else {
             ids()
         };
+        // The waiver of everything only says that there is no serial run.
+        let waivers = plan.contract.get(name).into_iter().flat_map(|own| own.waive.clone());
+        contract.waive.extend(waivers.filter(|(name, _)| name != "*"));
         let setup = Arc::new(ContractSetup { contract, ..ContractSetup::default() });
         let mut spec = Spec { declared, setup, other_single: Layout::whole(), ..Spec::default() };
         spec.number_effects();
@@ -310,26 +314,28 @@ impl Spec {
                 }
             }
         }
-        let is_required =
-            |write: &&Write| self.required().any(|own| own.name == write.output.destination);
-        let required = Vec::from_iter(run.ledger.writes.iter().filter(is_required));
-        let deferred = required.iter().flat_map(|write| {
-            run.causes(write).into_iter().filter(|work| write.during != Some(*work))
-        });
-        self.deferred = deferred
-            .flat_map(|work| [run.classes[work].clone(), run.classes[work].extra(plan)])
-            .collect();
         let needs_whole_input = self.required().any(Destination::needs_whole_input);
         setup.needs_whole_input = needs_whole_input;
         let mut removed = self.transient.keys().flat_map(|name| run.ledger.writes_to(name));
         setup.has_pending_entries = removed
             .any(|write| write.output.medium != Medium::Draft && write.is_lasting())
-            || required.array_windows().any(|[entry, next]| {
-                entry.output.is_stored() && entry.during == next.during && entry.store != next.store
-            });
+            || self.stores_before_work(run);
         setup.stateful = self.stateful(&setup.contract, run);
         setup.is_general = setup.contract.is_general()
             && self.destinations.values().all(|destination| destination.unnamed.is_empty());
+    }
+
+    /// True if the work on an input stores something, whatever its name or its lifetime, and then has a required output elsewhere.
+    fn stores_before_work(&self, run: &SerialRun) -> bool {
+        let by_input = run.ledger.writes.chunk_by(|one, other| one.during == other.during);
+        by_input.filter(|writes| writes[0].during.is_some()).any(|writes| {
+            let mut stored = BTreeSet::new();
+            writes.iter().any(|Write { output, .. }| {
+                let is_stored = output.is_stored() || output.medium == Medium::File;
+                stored.extend(is_stored.then_some(&output.destination));
+                self.requires(output) && stored.iter().any(|name| **name != output.destination)
+            })
+        })
     }
 
     /// Returns [`ContractSetup::stateful`]. Two consecutive samples of one key show such an output, if they are equal apart
@@ -465,10 +471,7 @@ impl Spec {
             let outputs = run.ledger.writes.iter().map(|write| &write.output);
             let mut own =
                 outputs.filter(|output| self.declared[*index].is_match(output)).peekable();
-            own.peek().is_some()
-                && own.all(|output| {
-                    self.required().any(|required| required.name == output.destination)
-                })
+            own.peek().is_some() && own.all(|output| self.requires(output))
         };
         self.owed_by_all().filter(is_covered).collect()
     }
@@ -532,7 +535,12 @@ impl Spec {
         self.destinations.values().filter(|destination| destination.asked.is_none())
     }
 
-    /// Returns those and the ones whose entries expire. Such an entry may be a licence as well as a cache, so its content matters even
+    /// True if an output goes to one of those.
+    pub(crate) fn requires(&self, output: &Output) -> bool {
+        self.destinations.get(&output.destination).is_some_and(|own| own.asked.is_none())
+    }
+
+    /// Returns the required destinations and the ones whose entries expire. Such an entry may be a licence as well as a cache, so its content matters even
     /// while its owner has not said whether its loss does.
     pub(crate) fn of_work(&self) -> impl Iterator<Item = &Destination> {
         self.destinations.values().filter(|own| own.asked.is_none() || !own.layout.is_permanent)
@@ -576,6 +584,14 @@ impl Spec {
     pub(crate) fn owed(&self, class: &Class) -> Vec<usize> {
         let outputs = self.required().flat_map(|destination| destination.effects(class));
         self.owed_by_all().chain(outputs).collect()
+    }
+
+    /// Returns the name of an effect that such an input owes, and its [`Expected::prerequisite`].
+    pub(crate) fn output_of(&self, class: &Class, effect: usize) -> (&Arc<str>, Option<&Arc<str>>) {
+        let Some(own) = self.required().find(|own| own.effects(class).contains(&effect)) else {
+            return (&self.declared[effect].name, None);
+        };
+        (&own.name, own.owed[class][effect - own.first_effect].prerequisite.as_ref())
     }
 
     /// Returns the hand-written entries that every input owes.
@@ -927,8 +943,8 @@ impl Destination {
             }
             return self.unnamed.entry(fields).or_default().push(class);
         }
-        let general =
-            Expected { template, fields: None, is_named: true, position: output.write.event };
+        let (position, prerequisite) = (output.write.event, delayed::prerequisite(run, output));
+        let general = Expected { template, fields: None, is_named: true, position, prerequisite };
         let times = cause.times.unwrap_or(1) as usize;
         let extra = self.owed.entry(class.extra(plan)).or_default();
         if extra.iter().filter(|owed| owed.template == template).count() < times {
@@ -948,6 +964,7 @@ impl Destination {
                     template: 0,
                     fields: Some(fields.clone()),
                     is_named: false,
+                    prerequisite: None,
                     position: self.shares[class]
                         .iter()
                         .find(|(own, _)| own.as_ref() == Some(fields))

@@ -68,7 +68,9 @@ impl<'r> Remains<'r> {
         let Class::Generated(source, number) = class else { return true };
         let Judge { plan, ledger, .. } = self.judge;
         match plan.callers.contains_key(&**source) {
-            true => self.judge.work(class).is_some_and(|work| ledger.inputs[work].is_accepted),
+            true => {
+                self.judge.work(class).is_some_and(|work| ledger.inputs[work].owed_since.is_some())
+            }
             false => self.logs.is_required(self.of, source, *number),
         }
     }
@@ -285,7 +287,8 @@ impl<'r> Remains<'r> {
         if !self.is_own(write) || spec.declared.iter().any(|entry| entry.is_match(output)) {
             return false;
         }
-        let is_for_bad_record = !self.judge.bad_records(write).is_empty();
+        let bad_records = self.judge.bad_records(write);
+        let is_for_bad_record = !bad_records.is_empty();
         if let Some(destination) = spec.destinations.get(name) {
             // Totals leave out the removal of an entry that is older than the trial.
             let is_left_out = |item: &Item| item.named.is_empty() || destination.entries.is_some();
@@ -316,8 +319,7 @@ impl<'r> Remains<'r> {
         let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
         // A bad record excuses no lock, unless the usual records of its sample leave one too.
         let is_excused = |work: &InputIndex| {
-            let transient = spec.transient.get(name).filter(|own| own.has(write));
-            transient.is_none_or(|own| own.is_left_by(&self.judge.class(*work)))
+            !spec.must_remove(write) || spec.transient[name].is_left_by(&self.judge.class(*work))
         };
         let is_covered = |item: &Item, work: InputIndex| {
             // Where the serial run leaves nothing, neither does a removal or an entry that expires.
@@ -328,7 +330,7 @@ impl<'r> Remains<'r> {
                 || reached.is_some_and(|all| !write.is_lasting() && all.contains(name))
         };
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
-            [] if is_for_bad_record => !self.judge.bad_records(write).iter().any(is_excused),
+            [] if is_for_bad_record => !bad_records.iter().any(is_excused),
             [] => {
                 standing.is_none()
                     || spec.must_remove(write)

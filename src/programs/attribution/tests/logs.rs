@@ -441,13 +441,105 @@ fn a_zombie_is_a_member_that_has_lost_its_partition_when_it_writes() {
     );
 }
 
+const DELAYS: &str = "waive.\"delays of";
+
+proptest! {
+    /// The records of the first round are done in any order, and the others get their output only after the fresh one.
+    #[test]
+    fn an_output_that_follows_a_milestone_is_asked_about(
+        sink in select(&["POST", "table/#", "topic~bills"][..]),
+        journal in select(&["", "rows/# id=order-# sent=no", "file~app.log id=order-#", "cache/# id=order-#"][..]),
+        done in prop::sample::subsequence(&ALL[..3], 0..=3).prop_shuffle(),
+        is_waived in any::<bool>(),
+    ) {
+        let program = |record, _| write(journal, "", record) + &write(sink, RIGHT, record);
+        let outputs = |records: &[u64]| String::from_iter(records.iter().map(|own| write(sink, RIGHT, *own)));
+        let parked = Vec::from_iter(ALL[..3].iter().copied().filter(|own| !done.contains(own)));
+        let received = steps(|record, _| write(journal, "", record), &ALL[..3], 0);
+        let rest = format!("fault; {received} {} wait; 3; {} {}", outputs(&done), outputs(&parked), program(3, 0));
+        let name = sink.trim_end_matches("/#").replace('~', " ");
+        let waiver = if is_waived { format!("waive.'delays of {name}' = 'a test'") } else { String::new() };
+        let verdict = judge_with(&waiver, program, &[], &rest);
+        let is_asked = !parked.is_empty() && !is_waived;
+        prop_assert_eq!(verdict.contains(&format!("{DELAYS} {name}")), is_asked, "{}", verdict);
+        prop_assert!(is_asked || verdict.is_empty(), "{}", verdict);
+    }
+}
+
+#[test]
+fn a_send_counts_at_a_milestone_only_if_it_has_reached_the_log() {
+    let bill: Program = |record, _| write("topic~bills", RIGHT, record);
+    let history = format!("fault; {} wait; 1; {} {}", steps(bill, &[0], 0), bill(0, 0), bill(1, 0));
+    for (fate, is_asked) in [(Failed, true), (Aborted, true), (Stored, false), (Lost, false)] {
+        assert_eq!(with_fates("", bill, &history, &[fate]).contains(DELAYS), is_asked, "{fate:?}");
+    }
+}
+
+#[test]
+fn a_send_counts_at_a_milestone_only_if_its_transaction_has_committed() {
+    let bill: Program = |record, _| write("topic~bills", RIGHT, record);
+    let spec = spec_of_repeatable(&plan(""), bill);
+    let steps = format!("fault; {} wait; 1", steps(bill, &[0], 0));
+    for commits_late in [false, true] {
+        let (mut run, mut held) = (history(&plan(""), ""), Vec::new());
+        for event in history(&plan(""), &steps).events {
+            let mut kinds = vec![event.kind.clone()];
+            if let Some(ProgramEvent::Output(output)) = event.kind.program() {
+                let [before, after] = Committed.events(output.record.as_ref().unwrap(), 0);
+                kinds.splice(..0, before);
+                if commits_late { &mut held } else { &mut kinds }.extend(after);
+            }
+            kinds.into_iter().for_each(|kind| _ = run.append(event.node.clone(), None, kind));
+        }
+        held.into_iter().for_each(|kind| _ = run.append("store".into(), None, kind));
+        let (mut attribution, mut sends) = (apply(&plan(""), Some(&spec), "").0, Sends::default());
+        for event in &run.events {
+            sends.observe(event);
+            Observation::of(event, &plan("")).inspect(|observed| _ = attribution.apply(observed));
+        }
+        let derived = attribution.finish(&sends.lower_bound());
+        let is_asked = derived.iter().any(|own| matches!(own.event, ProgramEvent::Asked(_)));
+        assert_eq!(is_asked, commits_late);
+    }
+}
+
+#[test]
+fn only_a_restart_and_a_redelivery_together_explain_a_late_output() {
+    let bill: Program = |record, _| write("POST", RIGHT, record);
+    for (before, after, is_asked) in [
+        ("restarts; 0", "", false),
+        ("restarts", "", true),
+        ("0", "", true),
+        ("", "restarts; 0", true),
+    ] {
+        let rest = format!("fault; 0; wait; 1; {before}; {} {after}", bill(0, 0));
+        assert_eq!(judge(bill, &[], &rest).contains(DELAYS), is_asked, "{rest}");
+    }
+}
+
+#[test]
+fn a_delay_is_asked_about_without_a_serial_run() {
+    let asks = |lines: &str, steps: &str| {
+        let events =
+            fold(&plan(&format!("effect = {{ line = '{{record}}' }}\n{lines}")), None, steps);
+        events.iter().any(|event| matches!(event, ProgramEvent::Asked(_)))
+    };
+    let late = "fault; 0; wait; 1; w id=order-0; w id=order-1";
+    assert!(asks("", late));
+    assert!(!asks("", "fault; 0; w id=order-0; wait; 1; w id=order-1"));
+    assert!(!asks(
+        "[contract.billing]\nwaive = { '*' = 'a', 'delays of line \"{record}\"' = 'b' }",
+        late
+    ));
+}
+
 #[test]
 fn no_further_input_follows_while_an_entry_is_left_that_needs_none() {
     let awaits = |lines: &str, program: Program, steps: &str| {
         let plan = plan(&format!("[contract.billing]\n{lines}"));
         let spec = Arc::new(spec(&proposal(&plan, program).contract, program));
         let (trial, _) = apply(&plan, Some(&spec), steps);
-        trial.awaits_removal(&Sends::default()) || trial.has_parked_work()
+        trial.awaits_removal(&Sends::default())
     };
     let lock: Program = |record, _| {
         format!("locks/{record} id=order-{record}; POST id=order-{record}; locks/{record}")
@@ -456,20 +548,6 @@ fn no_further_input_follows_while_an_entry_is_left_that_needs_none() {
     assert!(awaits("", lock, left));
     assert!(!awaits("", lock, &format!("{left}; locks/0")));
     assert!(!awaits("waive.'further writes to locks' = 'a test'", lock, left));
-    let flag: Program = |record, _| {
-        format!(
-            "rows/{record} id=order-{record} sent=no; POST id=order-{record}; rows/{record} id=order-{record} sent=yes"
-        )
-    };
-    assert!(awaits("", flag, "fault; 0; rows/0 id=order-0 sent=no"));
-    assert!(!awaits("", flag, &format!("fault; 0; {}", flag(0, 0))));
-    assert!(awaits("", flag, "fault; 0"));
-    assert!(!awaits("", flag, &format!("fault; 0; 1; {}", flag(1, 0))));
-    // In the serial run too, every second record gets its output only with the next.
-    let pairs: Program = |record, _| {
-        format!("POST id=order-{}; POST id=order-{record}", record ^ 1).repeat(record as usize % 2)
-    };
-    assert!(!awaits("", pairs, "fault; 0"));
     // Every second record ends the saga of the one before, which has another key.
     let saga: Program = |record, now| match now % 2 {
         0 => format!("locks/{} id=order-{record}; POST id=order-{record}", now % 100),

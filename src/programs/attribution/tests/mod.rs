@@ -54,7 +54,7 @@ fn planted(plan: &Plan) -> PlantedIds {
     PlantedIds::new(plan, |_, number, _| order(number))
 }
 
-/// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `joins` gives it the partition,
+/// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `joins` gives it the partition, `restarts` restarts it,
 /// `fault` is a fault, and `calm` ends its round. `wait 5` lets five seconds pass. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
 /// same transaction. A send that ends with `>1` goes to that partition.
 fn history(plan: &Plan, steps: &str) -> History {
@@ -73,6 +73,9 @@ fn history(plan: &Plan, steps: &str) -> History {
             let partitions = vec![TopicPartition::new("orders", 0)];
             let joined = retrial_history::ClientEvent::Joined { generation: 1, partitions };
             history.append(by.clone(), None, joined.into());
+        } else if head == "restarts" {
+            let started = retrial_history::MachineEvent::Started { incarnation: 2 };
+            history.append(by.clone(), None, started.into());
         } else if head == "fault" {
             history.append("trial".into(), None, TrialEvent::Step { step: 0, say: None }.into());
         } else if head == "calm" || head == "wait" {

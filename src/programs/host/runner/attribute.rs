@@ -14,14 +14,20 @@ pub(super) struct Attributor {
     sends: Lock<Sends>,
     /// The events that are still to be recorded.
     derived: Lock<Vec<Derived>>,
-    /// The last answer of [`Self::deviations`], with its argument.
-    last: Lock<Option<(Instant, Vec<Deviation>)>>,
-    /// The same, of [`Self::awaited`].
-    awaited: Lock<Option<(Instant, Option<Awaited>)>>,
-    /// The same, of [`Self::awaits_removal`].
-    removal: Lock<Option<(Instant, bool)>>,
+    answers: Lock<Answers>,
     recorder: Recorder,
     plan: Arc<Plan>,
+}
+
+/// What the driver has asked since the last change. It polls far more often than a program acts.
+#[derive(Default)]
+struct Answers {
+    /// The time of the last input or output.
+    changed: Instant,
+    deviations: Option<Vec<Deviation>>,
+    awaited: Option<Option<Awaited>>,
+    awaits_removal: Option<bool>,
+    has_overdue_output: Option<bool>,
 }
 
 impl Attributor {
@@ -34,9 +40,7 @@ impl Attributor {
             attribution,
             sends: Lock::default(),
             derived: Lock::default(),
-            last: Lock::default(),
-            awaited: Lock::default(),
-            removal: Lock::default(),
+            answers: Lock::default(),
             recorder: recorder.clone(),
             plan: Arc::clone(plan),
         });
@@ -46,7 +50,7 @@ impl Attributor {
 
     /// Returns how the totals may differ from the serial runs. `changed` is the time of the last input or output.
     pub fn deviations(&self, changed: Instant) -> Vec<Deviation> {
-        cached(&self.last, changed, || self.attribution.lock().deviations(&self.sends.lock()))
+        self.cached(changed, |answers| &mut answers.deviations, Attribution::deviations)
     }
 
     /// See [`Attribution::inexact_total`].
@@ -54,16 +58,18 @@ impl Attributor {
         self.attribution.lock().inexact_total(&self.sends.lock())
     }
 
-    /// See [`Attribution::has_parked_work`].
-    pub fn has_parked_work(&self) -> bool {
-        self.attribution.lock().has_parked_work()
+    /// See [`Attribution::has_overdue_output`].
+    pub fn has_overdue_output(&self, changed: Instant) -> bool {
+        self.cached(
+            changed,
+            |answers| &mut answers.has_overdue_output,
+            Attribution::has_overdue_output,
+        )
     }
 
     /// See [`Attribution::awaits_removal`].
     pub fn awaits_removal(&self, changed: Instant) -> bool {
-        cached(&self.removal, changed, || {
-            self.attribution.lock().awaits_removal(&self.sends.lock())
-        })
+        self.cached(changed, |answers| &mut answers.awaits_removal, Attribution::awaits_removal)
     }
 
     /// See [`Attribution::has_obscured_totals`].
@@ -73,7 +79,7 @@ impl Attributor {
 
     /// Returns what is missing so far, although no checker waits for it.
     pub fn awaited(&self, changed: Instant) -> Option<Awaited> {
-        cached(&self.awaited, changed, || self.attribution.lock().awaited(&self.sends.lock()))
+        self.cached(changed, |answers| &mut answers.awaited, Attribution::awaited)
     }
 
     /// Adds what can be derived only from the finished history.
@@ -82,23 +88,27 @@ impl Attributor {
         let derived = self.attribution.lock().finish(&logs.unwrap_or_default());
         derived.into_iter().for_each(|it| history.append(it.node, it.cause, it.event.into()));
     }
-}
 
-/// Returns a value that is computed once for each time of a change.
-fn cached<T: Clone>(
-    cache: &Lock<Option<(Instant, T)>>,
-    changed: Instant,
-    compute: impl FnOnce() -> T,
-) -> T {
-    let mut last = cache.lock();
-    last.take_if(|(at, _)| *at != changed);
-    last.get_or_insert_with(|| (changed, compute())).1.clone()
+    /// Returns an answer that is computed once for each time of a change.
+    fn cached<T: Clone>(
+        &self,
+        changed: Instant,
+        slot: fn(&mut Answers) -> &mut Option<T>,
+        compute: fn(&Attribution, &Sends) -> T,
+    ) -> T {
+        let mut answers = self.answers.lock();
+        if answers.changed != changed {
+            *answers = Answers { changed, ..Answers::default() };
+        }
+        let compute = || compute(&self.attribution.lock(), &self.sends.lock());
+        slot(&mut answers).get_or_insert_with(compute).clone()
+    }
 }
 
 impl Watcher for Attributor {
     fn observe(&self, event: &Event) {
         if self.sends.lock().observe(event) {
-            (*self.last.lock(), *self.awaited.lock(), *self.removal.lock()) = (None, None, None);
+            *self.answers.lock() = Answers::default();
         }
         if let Some(observed) = Observation::of(event, &self.plan) {
             self.derived.lock().extend(self.attribution.lock().apply(&observed));

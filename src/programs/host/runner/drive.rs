@@ -196,8 +196,10 @@ impl Host for Real {
         self.with(driver).deviations()
     }
 
-    fn has_parked_work(&self) -> bool {
-        self.attributor.as_ref().is_some_and(|it| it.has_parked_work())
+    fn has_overdue_output(&self, driver: &Driver<'_>) -> bool {
+        self.attributor
+            .as_ref()
+            .is_some_and(|it| it.has_overdue_output(self.with(driver).changed()))
     }
 
     fn awaits_removal(&self, driver: &Driver<'_>) -> bool {

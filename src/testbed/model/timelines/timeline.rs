@@ -6,9 +6,6 @@ use retrial_history::EventId;
 
 use crate::index::within;
 
-/// An id after that of every event. `timeline.at(END)` is the latest value.
-pub const END: EventId = EventId(u32::MAX);
-
 /// The successive values of a variable, each with the event that set it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Timeline<T>(Vec<(EventId, T)>);

@@ -105,8 +105,8 @@ pub trait Host {
         Vec::new()
     }
 
-    /// True if the work on the last record is left, and should need no further input.
-    fn has_parked_work(&self) -> bool {
+    /// True if an input lacks an output that should need no further input.
+    fn has_overdue_output(&self, driver: &Driver<'_>) -> bool {
         false
     }
 

@@ -81,12 +81,19 @@ impl Driver<'_> {
             });
             return if has_given_up { Next::Record(GaveUp) } else { Next::Wait };
         }
+        // Further input might remove it in place of a sweeper. Work that is neither finished nor committed may need such input.
+        let awaits_removal =
+            self.host.awaits_removal(self) && (self.is_done() || progress.has_committed(machines));
+        let awaits_input = nemesis.awaited_since(CaughtUp).is_some() && !awaits_removal;
         if progress.has_timed_out(now) {
+            // Fresh input tells a loss from a hang, and from work that the program resumes only with its next record.
+            if awaits_input && !self.is_short() && self.host.has_overdue_output(self) {
+                progress.on_healed(now);
+                return Next::Record(CaughtUp);
+            }
             self.host.record_hangs(self);
             return Next::End;
-        }
-        // Further input might remove it in place of a sweeper. Work that is neither finished nor committed may need such input.
-        if self.host.awaits_removal(self) && (self.is_done() || progress.has_committed(machines)) {
+        } else if awaits_removal {
             return Next::Wait;
         }
         let is_silent =
@@ -96,18 +103,16 @@ impl Driver<'_> {
             && progress.unsettled(machines).is_none()
             && self.unhealed(rounds.disturbed + CLUSTER_HEALS_WITHIN).is_none();
         let is_committed = || rounds.commits == Some(false) || progress.has_committed(machines);
-        if nemesis.awaited_since(CaughtUp).is_some() {
+        if awaits_input {
             // A step may still wait for the commit. Fresh input would overwrite a value that is missing.
             let is_over = is_restored && (!nemesis.is_armed() || is_committed());
             // The values at the milestone are judged, and a replay may still correct one.
             let active = progress.with_timelines(|it| it.work.last_input.max(it.work.last_output));
             let is_idle = || now >= active + IDLE_AFTER && is_committed();
             let is_over = is_over && (self.host.deviations(self).is_empty() || is_idle());
-            // Fresh input might also make a program resume work that it has committed, and nothing else would.
-            let is_parked = || {
-                !self.is_done() && progress.has_committed(machines) && self.host.has_parked_work()
-            };
-            let is_due = is_over || (is_silent && !self.is_short() && !is_parked());
+            // An output that is still overdue at the milestone is a question, so a slow retry gets the whole idle timeout.
+            let is_due =
+                is_over || (is_silent && !self.is_short() && !self.host.has_overdue_output(self));
             return if is_due { Next::Record(CaughtUp) } else { Next::Wait };
         }
         if !is_restored || nemesis.awaited_since(Quiescent).is_none() {

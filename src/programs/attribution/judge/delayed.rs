@@ -1,0 +1,106 @@
+//! Finds the work that a program resumes only when further input arrives.
+//!
+//! An outbox that only the next record relays has all of its outputs in the end, because a trial sends fresh input after each fault.
+//! Without that input it would lack one. So an input must be complete at each milestone, and not only at the end.
+//!
+//! An output is *due* once the program has its input. In a join or a saga, the serial run writes it only after a later record with the
+//! same id or key. Then it is due once the program has that record too.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use retrial_history::{Deviation, END, EventId, Question};
+use retrial_plan::Untested;
+
+use crate::{
+    judge::{
+        Judge,
+        ids::InputIndex,
+        ledger::{Ledger, Occurrence},
+        serial::{Observed, SerialRun},
+    },
+    logs::Logs,
+};
+
+/// If a serial run writes an output only during a later record of the same story, returns the name of that record's sample.
+pub fn prerequisite(run: &SerialRun, output: &Observed<'_>) -> Option<Arc<str>> {
+    let later = output.write.during.filter(|later| continues(&run.ledger, *later, output.work))?;
+    (run.samples[later] != run.samples[output.work]).then(|| run.samples[later].as_str().into())
+}
+
+/// True if an input continues the story of an owner: it has the owner's id, or follows it with the same key.
+fn continues(ledger: &Ledger, other: InputIndex, owner: InputIndex) -> bool {
+    let (input, key) = (&ledger.inputs[other], || ledger.inputs[owner].key());
+    (other > owner && key().next().is_some() && input.key().eq(key()))
+        || ledger.named_in(&input.content).contains(&owner)
+}
+
+impl Judge<'_> {
+    /// Returns the outputs that an input lacks just before an event, although they are due. Those whose delay is waived are left out.
+    pub fn overdue(&self, work: InputIndex, at: EventId, logs: &Logs) -> Vec<Arc<str>> {
+        let Judge { plan, spec, ledger } = self;
+        let has = |effect| self.has_at(work, effect, at, logs);
+        if ledger.inputs[work].owed_since.is_none_or(|since| since > at)
+            || self.has_other_outcome(work, has)
+        {
+            return Vec::new();
+        }
+        let is_received = |sample: &Arc<str>| {
+            let mut earlier = (0..ledger.inputs.len()).filter(|own| ledger.inputs[*own].event < at);
+            earlier
+                .any(|own| self.class(own).sample(plan) == **sample && continues(ledger, own, work))
+        };
+        let due = self.missing(work, has).into_iter().filter_map(|effect| {
+            let (output, prerequisite) = spec.output_of(&self.class(work), effect);
+            let is_waived = spec.setup.contract.waives(Untested::Delays(output));
+            (!is_waived && prerequisite.is_none_or(is_received)).then(|| output.clone())
+        });
+        due.collect()
+    }
+
+    /// True if an input had an effect just before an event. A send is none if it has failed, or until its transaction commits.
+    fn has_at(&self, work: InputIndex, effect: usize, at: EventId, logs: &Logs) -> bool {
+        let mut all = self.ledger.inputs[work].effects.get(&effect).into_iter().flatten();
+        all.any(|Occurrence { write, until }| {
+            let write = &self.ledger.writes[*write];
+            let open_at = write.output.record.as_ref().and_then(|record| logs.open_at.get(record));
+            write.event.max(open_at.copied().unwrap_or_default()) < at
+                && until.is_none_or(|until| until >= at)
+                && (write.copies(logs) > 0 || write.is_lost(logs))
+        })
+    }
+
+    /// Returns the outputs that were overdue at a milestone, and that the program has then written. Any other is lost anyway.
+    /// If a restart and a redelivery came first, as in a crash loop, the record has waited in Kafka, and they explain the output.
+    fn resumed(&self, work: InputIndex, milestone: EventId, logs: &Logs) -> Vec<Arc<str>> {
+        let Ledger { inputs, restarts, .. } = self.ledger;
+        let mut outputs = self.overdue(work, milestone, logs);
+        outputs.retain(|output| {
+            let restart = restarts.iter().find(|restart| **restart > milestone).unwrap_or(&END);
+            let mut receipts = inputs[work].receipts.iter().map(|receipt| receipt.event);
+            let redelivery = receipts.find(|receipt| receipt > restart).unwrap_or(END);
+            !self.overdue(work, redelivery, logs).contains(output)
+        });
+        outputs
+    }
+
+    /// Asks about each output that was resumed after a milestone which further input has followed, once for each milestone.
+    pub fn delays(&self, of: &Arc<str>, logs: &Logs) -> Vec<(Option<EventId>, Question)> {
+        let (Ledger { inputs, milestones, .. }, mut first) = (self.ledger, BTreeMap::new());
+        let is_followed = |at: &&EventId| inputs.last().is_some_and(|last| last.event > **at);
+        for at in milestones.iter().take_while(is_followed) {
+            for (work, input) in inputs.iter().enumerate() {
+                for output in self.resumed(work, *at, logs) {
+                    first.entry((*at, output)).or_insert(input);
+                }
+            }
+        }
+        let all = first.into_iter().map(|((at, output), input)| {
+            let what = format!("{input} lacked its output at {output} until further input arrived");
+            let answer =
+                Question::waiver(Untested::Delays(&output), "further input always follows");
+            let (of, about) = (of.clone(), Some(Deviation::Shortfall));
+            (Some(at), Question { of, about, outputs: vec![output], what, answer })
+        });
+        all.collect()
+    }
+}
