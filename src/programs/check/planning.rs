@@ -104,24 +104,22 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     });
     let mut rounds: Vec<_> = rounds.collect();
     let mut further = further_errors(stage, &rounds);
-    // Within a burst, a later record may overwrite what a brief fault has lost, remove what that has left, or resume the failed work.
-    let has_entries = stage.setup.contracts.values().any(|contract| contract.has_pending_entries)
-        || has_state(stage);
+    // Within a burst, a later record may overwrite what a fault has lost, remove what that has left, or resume the failed work.
+    let has_entries = stage.setup.contracts.values().any(|contract| contract.has_pending_entries);
     if stage.plan.run.paced {
-        let brief = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
+        let repeated = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
             use Fault::*;
+            // Restarts and long outages are costly, and are repeated only for a program that has a place for the failed work.
             match it.fault {
+                Kill | Terminate | PowerLoss | LeaderIsolated => has_entries || has_state(stage),
+                Unavailable | Refuse | Offline if it.length.is_long() => has_entries,
+                _ if it.length.is_long() => false,
                 Error | Reset | BulkItem | RejectRecords => true,
-                Offline => !it.length.is_long(),
-                // These cost a restart, and leave nothing for a later record unless something is stored.
-                Kill | Terminate | PowerLoss | LeaderIsolated => has_entries,
-                Unavailable | Refuse | Throttle | Hang => {
-                    it.point.peer.is_some() && !it.length.is_long()
-                }
+                Unavailable | Refuse | Throttle | Hang => it.point.peer.is_some(),
                 _ => false,
             }
         });
-        let alone: Vec<_> = brief
+        let alone: Vec<_> = repeated
             .map(|it| Round {
                 faults: vec![Injection { count: 1, ..it.clone() }],
                 load: Load::Single,
