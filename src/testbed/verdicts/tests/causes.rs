@@ -141,6 +141,8 @@ const OUTPUTS: &str = "
     = committed-before-processing billing effect-at-least-once 0@0
     > Commit an offset only after the records that it causes
     * billing/1 commits 1 => billing/1 crashes; billing/2 polls 0; billing/2 commits 1
+    = delivery-not-checked billing effect-at-least-once 0@0
+    * billing/1 commits 1 => billing/1 crashes; billing/2 polls 0; billing/2 finishes 0; billing/2 commits 1
     = skipped-as-duplicate billing effect-at-least-once 0@0
 
     # an output never leaves the process

@@ -393,6 +393,8 @@ const CAUSES: &str = "
     * billing/1 processes 0; billing/1 commits 2 => billing/1 boots; b1 admits m-1 billing/1; billing/1 joins 1 orders-0; billing/1 processes 1
     = unexplained billing effect-at-least-once 0@0
     * billing/1 commits 2 => billing/1 crashes; billing/2 polls 1; billing/2 commits 2
+    = skipped-by-program billing effect-at-least-once 0@1
+    * billing/1 commits 2 => billing/1 crashes; billing/2 polls 0..1; billing/2 processes 0; billing/2 commits 2
     = skipped-as-duplicate billing effect-at-least-once 0@1
     - billing/1 received orders-0@1
     - billing/1 crashed

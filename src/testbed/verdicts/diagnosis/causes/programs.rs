@@ -46,7 +46,7 @@ pub(crate) fn why_output_missing(
         {
             why_aborted(case, group, transaction, commit?)
         }
-        _ => why_passed_unaccepted(case, entry, output, sent, commit?),
+        _ => why_passed_unaccepted(case, group, entry, output, sent, commit?),
     };
     reason.why.push(Evidence::new(sent.id, format!("{} sent its output, {output}", sent.node)));
     reason
@@ -325,6 +325,7 @@ fn why_unaccepted(case: &Case<'_>, output: &RecordId, sent: &Event) -> Reason {
 /// Returns why a commit passed a record whose output was never accepted.
 fn why_passed_unaccepted(
     case: &Case<'_>,
+    group: &str,
     entry: &Entry,
     output: &RecordId,
     sent: &Event,
@@ -340,7 +341,9 @@ fn why_passed_unaccepted(
         reason.why.push(Evidence::new(*again, says));
         let node = &case.history.event(*again).node;
         let mut faults = case.all_faults().iter();
-        if !faults.any(|it| it.overlaps(*again, commit) && it.hinders_sends_of(node)) {
+        if !faults.any(|it| it.overlaps(*again, commit) && it.hinders_sends_of(node))
+            && has_worked_since(case, group, case.history.event(*again))
+        {
             reason.cause = Cause::SkippedAsDuplicate;
         }
     }
@@ -412,7 +415,8 @@ pub(crate) fn why_dropped_by_program(
     } else if let Some(failure) = failure_in(case, node, &turn) {
         why.push(failure);
         Cause::SkippedAfterError
-    } else if let Some((first, stop)) = interrupted {
+    } else if let Some((first, stop)) = interrupted.filter(|_| has_worked_since(case, group, poll))
+    {
         why[0].says = format!("{node} received {place} again, and did not work on it").into();
         why.push(Evidence::new(first.id, format!("{} received {place}", first.node)));
         why.push(evidence_of(case, case.history.event(stop)));
@@ -425,6 +429,12 @@ pub(crate) fn why_dropped_by_program(
         Cause::SkippedByProgram
     };
     Some(Reason::new(cause, why))
+}
+
+/// True if a member has completed some record after a poll. Otherwise it may not have skipped any, but be keeping all in a buffer.
+fn has_worked_since(case: &Case<'_>, group: &str, poll: &Event) -> bool {
+    let mut done = case.consumption.seen_by(group).flat_map(|seen| &seen.entry.processed);
+    done.any(|done| *done > poll.id && case.history.event(*done).node == poll.node)
 }
 
 /// Returns a fault that kept the member from sending while it had the record, if only records are missing of its work.
