@@ -8,7 +8,7 @@ use std::{
 
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, History, Input, MachineEvent, NO_RESPONSE, NodeName,
-    Output, ProgramEvent, RecordId, TrialEvent,
+    Output, Phase, ProgramEvent, RecordId, TrialEvent,
 };
 use retrial_plan::{EventName, Irregularity, Plan};
 use retrial_types::TopicPartition;
@@ -44,6 +44,8 @@ pub(crate) enum Fact {
     /// All input has been processed, and fresh input follows in the same round.
     CaughtUp,
     RoundEnded,
+    /// The load is over, and so are all faults.
+    Healed,
     /// The program has read from this output.
     ReadBack(Arc<str>),
 }
@@ -72,6 +74,7 @@ impl Observation {
                 Fact::RoundEnded
             }
             EventKind::Trial(TrialEvent::Milestone { name: EventName::CaughtUp }) => Fact::CaughtUp,
+            EventKind::Trial(TrialEvent::Phase { phase: Phase::Heal }) => Fact::Healed,
             EventKind::Client(ClientEvent::Joined { partitions, .. }) => {
                 Fact::Assigned(partitions.clone())
             }

@@ -168,6 +168,9 @@ impl Attribution {
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.on_restart(event));
             }
             Fact::Fault => self.has_faults = true,
+            Fact::Healed => {
+                self.subjects.iter_mut().for_each(|subject| subject.ledger.healed = Some(event.id));
+            }
             Fact::CaughtUp | Fact::ReadBack(_) => {}
         }
         self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()

@@ -70,15 +70,15 @@ impl Judge<'_> {
     }
 
     /// Returns the outputs that were overdue at a milestone, and that the program has then written. Any other is lost anyway.
-    /// If a restart and a redelivery came first, as in a crash loop, the record has waited in Kafka, and they explain the output.
+    /// Further input does not explain one that has waited for the final heal, or for a restart and a redelivery, as in a crash loop.
     fn resumed(&self, work: InputIndex, milestone: EventId, logs: &Logs) -> Vec<Arc<str>> {
-        let Ledger { inputs, restarts, .. } = self.ledger;
+        let Ledger { inputs, restarts, healed, .. } = self.ledger;
         let mut outputs = self.overdue(work, milestone, logs);
         outputs.retain(|output| {
             let restart = restarts.iter().find(|restart| **restart > milestone).unwrap_or(&END);
             let mut receipts = inputs[work].receipts.iter().map(|receipt| receipt.event);
             let redelivery = receipts.find(|receipt| receipt > restart).unwrap_or(END);
-            !self.overdue(work, redelivery, logs).contains(output)
+            !self.overdue(work, redelivery.min(healed.unwrap_or(END)), logs).contains(output)
         });
         outputs
     }

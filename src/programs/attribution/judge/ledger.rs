@@ -370,6 +370,8 @@ pub(crate) struct Ledger {
     pub later_rounds: Vec<EventId>,
     /// The events at which all input had been processed, and the trial went on with further input.
     pub milestones: Vec<EventId>,
+    /// The end of the load, and of the faults that have lasted until then.
+    pub healed: Option<EventId>,
     /// The starts of the machines that have received a record before.
     pub restarts: Vec<EventId>,
     /// The machines that have worked on an input since they started.

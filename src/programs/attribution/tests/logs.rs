@@ -504,10 +504,12 @@ fn a_send_counts_at_a_milestone_only_if_its_transaction_has_committed() {
 }
 
 #[test]
-fn only_a_restart_and_a_redelivery_together_explain_a_late_output() {
+fn a_late_output_is_explained_by_the_heal_or_by_a_restart_with_a_redelivery() {
     let bill: Program = |record, _| write("POST", RIGHT, record);
     for (before, after, is_asked) in [
         ("restarts; 0", "", false),
+        ("heals", "", false),
+        ("", "heals", true),
         ("restarts", "", true),
         ("0", "", true),
         ("", "restarts; 0", true),

@@ -55,7 +55,7 @@ fn planted(plan: &Plan) -> PlantedIds {
 }
 
 /// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `joins` gives it the partition, `restarts` restarts it,
-/// `fault` is a fault, and `calm` ends its round. `wait 5` lets five seconds pass. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
+/// `fault` is a fault, `calm` ends its round, and `heals` the load. `wait 5` lets five seconds pass. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
 /// same transaction. A send that ends with `>1` goes to that partition.
 fn history(plan: &Plan, steps: &str) -> History {
     let mut history = History { events: Vec::new(), ..retrial_script::history_of("") };
@@ -76,6 +76,9 @@ fn history(plan: &Plan, steps: &str) -> History {
         } else if head == "restarts" {
             let started = retrial_history::MachineEvent::Started { incarnation: 2 };
             history.append(by.clone(), None, started.into());
+        } else if head == "heals" {
+            let heal = TrialEvent::Phase { phase: retrial_history::Phase::Heal };
+            history.append("trial".into(), None, heal.into());
         } else if head == "fault" {
             history.append("trial".into(), None, TrialEvent::Step { step: 0, say: None }.into());
         } else if head == "calm" || head == "wait" {

@@ -101,7 +101,9 @@ impl Driver<'_> {
         let is_restored = now >= rounds.disturbed + REACTION
             && self.is_done()
             && progress.unsettled(machines).is_none()
-            && self.unhealed(rounds.disturbed + CLUSTER_HEALS_WITHIN).is_none();
+            && self.unhealed(rounds.disturbed + CLUSTER_HEALS_WITHIN).is_none()
+            // A record counts as done after its first send, even if that is aborted.
+            && !self.host.has_overdue_output(self);
         let is_committed = || rounds.commits == Some(false) || progress.has_committed(machines);
         if awaits_input {
             // A step may still wait for the commit. Fresh input would overwrite a value that is missing.
