@@ -165,7 +165,7 @@ impl Attribution {
                     .for_each(|subject| subject.ledger.on_assigned(event, partitions));
             }
             Fact::Started => {
-                self.subjects.iter_mut().for_each(|subject| subject.ledger.on_restart(event));
+                self.subjects.iter_mut().for_each(|subject| subject.ledger.on_restart(&event.node));
             }
             Fact::Fault => self.has_faults = true,
             Fact::Healed => {

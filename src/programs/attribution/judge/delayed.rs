@@ -69,27 +69,17 @@ impl Judge<'_> {
         })
     }
 
-    /// Returns the outputs that were overdue at a milestone, and that the program has then written. Any other is lost anyway.
-    /// Further input does not explain one that has waited for the final heal, or for a restart and a redelivery, as in a crash loop.
-    fn resumed(&self, work: InputIndex, milestone: EventId, logs: &Logs) -> Vec<Arc<str>> {
-        let Ledger { inputs, restarts, healed, .. } = self.ledger;
-        let mut outputs = self.overdue(work, milestone, logs);
-        outputs.retain(|output| {
-            let restart = restarts.iter().find(|restart| **restart > milestone).unwrap_or(&END);
-            let mut receipts = inputs[work].receipts.iter().map(|receipt| receipt.event);
-            let redelivery = receipts.find(|receipt| receipt > restart).unwrap_or(END);
-            !self.overdue(work, redelivery.min(healed.unwrap_or(END)), logs).contains(output)
-        });
-        outputs
-    }
-
-    /// Asks about each output that was resumed after a milestone which further input has followed, once for each milestone.
+    /// Asks about each output that was overdue at a milestone, and has come with the further input. One that is still overdue when the
+    /// load ends is a loss or a stall, which the checkers report.
     pub fn delays(&self, of: &Arc<str>, logs: &Logs) -> Vec<(Option<EventId>, Question)> {
-        let (Ledger { inputs, milestones, .. }, mut first) = (self.ledger, BTreeMap::new());
+        let (Ledger { inputs, milestones, healed, .. }, mut first) = (self.ledger, BTreeMap::new());
         let is_followed = |at: &&EventId| inputs.last().is_some_and(|last| last.event > **at);
         for at in milestones.iter().take_while(is_followed) {
             for (work, input) in inputs.iter().enumerate() {
-                for output in self.resumed(work, *at, logs) {
+                let is_resumed = |output: &Arc<str>| {
+                    !self.overdue(work, healed.unwrap_or(END), logs).contains(output)
+                };
+                for output in self.overdue(work, *at, logs).into_iter().filter(is_resumed) {
                     first.entry((*at, output)).or_insert(input);
                 }
             }

@@ -372,8 +372,6 @@ pub(crate) struct Ledger {
     pub milestones: Vec<EventId>,
     /// The end of the load, and of the faults that have lasted until then.
     pub healed: Option<EventId>,
-    /// The starts of the machines that have received a record before.
-    pub restarts: Vec<EventId>,
     /// The machines that have worked on an input since they started.
     pub working: BTreeSet<NodeName>,
     /// The rebalances in which each machine has got or kept each partition.
@@ -514,12 +512,10 @@ impl Ledger {
         })
     }
 
-    pub fn on_restart(&mut self, Observation { id, node, .. }: &Observation) {
-        self.working.remove(node);
+    pub fn on_restart(&mut self, machine: &NodeName) {
+        self.working.remove(machine);
         let all = self.inputs.iter_mut().flat_map(|input| &mut input.receipts);
-        let own = Vec::from_iter(all.filter(|receipt| receipt.machine == *node));
-        self.restarts.extend((!own.is_empty()).then_some(*id));
-        own.into_iter().for_each(|receipt| receipt.is_open = false);
+        all.for_each(|receipt| receipt.is_open &= receipt.machine != *machine);
     }
 
     /// Returns its last write to the entry that an output changes.

@@ -504,16 +504,9 @@ fn a_send_counts_at_a_milestone_only_if_its_transaction_has_committed() {
 }
 
 #[test]
-fn a_late_output_is_explained_by_the_heal_or_by_a_restart_with_a_redelivery() {
+fn an_output_that_has_waited_for_the_heal_is_no_delay() {
     let bill: Program = |record, _| write("POST", RIGHT, record);
-    for (before, after, is_asked) in [
-        ("restarts; 0", "", false),
-        ("heals", "", false),
-        ("", "heals", true),
-        ("restarts", "", true),
-        ("0", "", true),
-        ("", "restarts; 0", true),
-    ] {
+    for (before, after, is_asked) in [("heals", "", false), ("", "heals", true), ("0", "", true)] {
         let rest = format!("fault; 0; wait; 1; {before}; {} {after}", bill(0, 0));
         assert_eq!(judge(bill, &[], &rest).contains(DELAYS), is_asked, "{rest}");
     }

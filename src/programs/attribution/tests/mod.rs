@@ -54,7 +54,7 @@ fn planted(plan: &Plan) -> PlantedIds {
     PlantedIds::new(plan, |_, number, _| order(number))
 }
 
-/// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `joins` gives it the partition, `restarts` restarts it,
+/// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `joins` gives it the partition,
 /// `fault` is a fault, `calm` ends its round, and `heals` the load. `wait 5` lets five seconds pass. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
 /// same transaction. A send that ends with `>1` goes to that partition.
 fn history(plan: &Plan, steps: &str) -> History {
@@ -73,9 +73,6 @@ fn history(plan: &Plan, steps: &str) -> History {
             let partitions = vec![TopicPartition::new("orders", 0)];
             let joined = retrial_history::ClientEvent::Joined { generation: 1, partitions };
             history.append(by.clone(), None, joined.into());
-        } else if head == "restarts" {
-            let started = retrial_history::MachineEvent::Started { incarnation: 2 };
-            history.append(by.clone(), None, started.into());
         } else if head == "heals" {
             let heal = TrialEvent::Phase { phase: retrial_history::Phase::Heal };
             history.append("trial".into(), None, heal.into());

@@ -87,7 +87,10 @@ impl Driver<'_> {
         let awaits_input = nemesis.awaited_since(CaughtUp).is_some() && !awaits_removal;
         if progress.has_timed_out(now) {
             // Fresh input tells a loss from a hang, and from work that the program resumes only with its next record.
-            if awaits_input && !self.is_short() && self.host.has_overdue_output(self) {
+            // A crash loop needs no such test.
+            let is_running = !machines.names().iter().any(|name| machines.is_restarting(name));
+            if awaits_input && is_running && !self.is_short() && self.host.has_overdue_output(self)
+            {
                 progress.on_healed(now);
                 return Next::Record(CaughtUp);
             }
