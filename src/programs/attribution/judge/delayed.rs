@@ -16,23 +16,9 @@ use crate::{
         Judge,
         ids::InputIndex,
         ledger::{Ledger, Occurrence},
-        serial::{Observed, SerialRun},
     },
     logs::Logs,
 };
-
-/// If a serial run writes an output only during a later record of the same story, returns the name of that record's sample.
-pub fn prerequisite(run: &SerialRun, output: &Observed<'_>) -> Option<Arc<str>> {
-    let later = output.write.during.filter(|later| continues(&run.ledger, *later, output.work))?;
-    (run.samples[later] != run.samples[output.work]).then(|| run.samples[later].as_str().into())
-}
-
-/// True if an input continues the story of an owner: it has the owner's id, or follows it with the same key.
-fn continues(ledger: &Ledger, other: InputIndex, owner: InputIndex) -> bool {
-    let (input, key) = (&ledger.inputs[other], || ledger.inputs[owner].key());
-    (other > owner && key().next().is_some() && input.key().eq(key()))
-        || ledger.named_in(&input.content).contains(&owner)
-}
 
 impl Judge<'_> {
     /// Returns the outputs that an input lacks just before an event, although they are due. Those whose delay is waived are left out.
@@ -47,7 +33,7 @@ impl Judge<'_> {
         let is_received = |sample: &Arc<str>| {
             let mut earlier = (0..ledger.inputs.len()).filter(|own| ledger.inputs[*own].event < at);
             earlier
-                .any(|own| self.class(own).sample(plan) == **sample && continues(ledger, own, work))
+                .any(|own| self.class(own).sample(plan) == **sample && ledger.continues(own, work))
         };
         let due = self.missing(work, has).into_iter().filter_map(|effect| {
             let (output, prerequisite) = spec.output_of(&self.class(work), effect);

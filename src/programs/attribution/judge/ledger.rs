@@ -621,6 +621,13 @@ impl Ledger {
         self.named_in(&self.inputs[work].content).iter().any(|named| *named != work)
     }
 
+    /// True if an input continues the story of an owner: it has the owner's id, or follows it with the same key.
+    pub fn continues(&self, other: InputIndex, owner: InputIndex) -> bool {
+        let (input, key) = (&self.inputs[other], || self.inputs[owner].key());
+        (other > owner && key().next().is_some() && input.key().eq(key()))
+            || self.named_in(&input.content).contains(&owner)
+    }
+
     /// Returns the one input whose whole payload is in the content, field by field. Such a copy needs no id.
     pub fn copied_in(&self, content: &Content) -> Option<InputIndex> {
         let has: BTreeSet<_> =

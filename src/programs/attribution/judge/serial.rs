@@ -437,6 +437,14 @@ impl SerialRun {
         if named.is_empty() { write.during.into_iter().collect() } else { named }
     }
 
+    /// If an output is written only during a later record of its owner's story, returns the name of that record's sample.
+    pub(crate) fn prerequisite(&self, output: &Observed<'_>) -> Option<Arc<str>> {
+        let later =
+            output.write.during.filter(|later| self.ledger.continues(*later, output.work))?;
+        (self.samples[later] != self.samples[output.work])
+            .then(|| self.samples[later].as_str().into())
+    }
+
     /// Returns how long an output has come after its input, if the last inputs of the run lack that time.
     pub(crate) fn overdue(&self, output: &Observed<'_>) -> Option<Duration> {
         Some(Duration::from_nanos(output.write.at.saturating_sub(self.received[output.work])))

@@ -20,7 +20,6 @@ use retrial_plan::{
 
 use crate::judge::{
     declared::Declared,
-    delayed,
     ids::{Ids, InputIndex, Time, TimeFormat, is_time},
     items::{Item, Layout, is_masked},
     ledger::{DELETED, Ledger, Write},
@@ -131,7 +130,7 @@ pub(crate) struct Expected {
     pub is_named: bool,
     /// Its write in the serial run.
     pub position: EventId,
-    /// See [`delayed::prerequisite`].
+    /// See [`SerialRun::prerequisite`].
     pub prerequisite: Option<Arc<str>>,
 }
 
@@ -943,7 +942,7 @@ impl Destination {
             }
             return self.unnamed.entry(fields).or_default().push(class);
         }
-        let (position, prerequisite) = (output.write.event, delayed::prerequisite(run, output));
+        let (position, prerequisite) = (output.write.event, run.prerequisite(output));
         let general = Expected { template, fields: None, is_named: true, position, prerequisite };
         let times = cause.times.unwrap_or(1) as usize;
         let extra = self.owed.entry(class.extra(plan)).or_default();

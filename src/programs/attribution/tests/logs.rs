@@ -513,6 +513,32 @@ fn an_output_that_has_waited_for_the_heal_is_no_delay() {
 }
 
 #[test]
+fn an_output_of_a_story_is_due_once_the_record_has_arrived_that_causes_it() {
+    // Each of the last two records ships the one with its key.
+    let ship = |record: u64| write("POST", RIGHT, record);
+    let program = |record: u64, _| {
+        write("audit", "id=order-#", record) + &record.checked_sub(2).map(ship).unwrap_or_default()
+    };
+    let mut plan = plan("");
+    let shop = &mut Arc::make_mut(&mut plan).producers["shop"];
+    shop.samples = vec![shop.value.clone(); ALL.len()];
+    let mut runs = [100, 200].map(|clock| run(&plan, program, ALL, clock));
+    let proposal = propose_with(&plan, &mut runs, || run(&plan, program, ALL, 300));
+    let spec = Arc::new(proposal.into_spec(&plan, "billing", &mut runs[0]));
+    let done = |records: &[u64]| steps(program, records, 0);
+    for (before, after, is_asked) in [
+        (done(&[0, 1]), done(&[2, 3]), false),
+        (done(&[0, 1, 2]), done(&[3]), false),
+        (done(&[0, 1]) + "2; audit id=order-2;", done(&[3]) + &ship(0), true),
+        ("0;".into(), done(&[1]) + "audit id=order-0;" + &done(&[2, 3]), true),
+    ] {
+        let steps = format!("fault; {before} wait; {after}");
+        let found = findings(&plan, &spec, &steps);
+        assert_eq!(found.iter().any(|own| own.contains("delays of")), is_asked, "{steps}");
+    }
+}
+
+#[test]
 fn a_delay_is_asked_about_without_a_serial_run() {
     let asks = |lines: &str, steps: &str| {
         let events =
