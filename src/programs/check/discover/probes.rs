@@ -567,8 +567,10 @@ impl Input {
                 let [one, other] = pair.map(|chain| &self.chains[chain].samples[0]);
                 if one.has_layout_of(other) {
                     // Records of one topic often have a tenant or a product in common, which needs no story.
-                    return copy
-                        .is_some_and(|copy| shared.any(|entry| !copy.entries.contains(entry)));
+                    return copy.is_some_and(|copy| {
+                        !later.work.is_subset(&copy.work)
+                            || shared.any(|entry| !copy.entries.contains(entry))
+                    });
                 }
                 shared.next().is_some()
                     || first.work.is_empty()
