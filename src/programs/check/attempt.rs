@@ -100,9 +100,17 @@ impl Tried {
 
     /// True if one of its records was lost, repeated or reordered, and a total is in question because of that.
     fn has_lost_record(&self) -> bool {
+        self.asks_to_waive(|output| Untested::LostRecords(output))
+    }
+
+    /// True if an output has come only after the idle timeout. That of a hurried trial is too short for a slow timer.
+    pub fn has_delay(&self) -> bool {
+        self.asks_to_waive(|output| Untested::Delays(output))
+    }
+
+    fn asks_to_waive(&self, name: fn(&str) -> Untested<'_>) -> bool {
         self.questions.iter().any(|question| {
-            let mut names = question.outputs.iter().map(|output| Untested::LostRecords(output));
-            names.any(|name| question.is_answered_by_waiver_of(name))
+            question.outputs.iter().any(|output| question.is_answered_by_waiver_of(name(output)))
         })
     }
 

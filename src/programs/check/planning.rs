@@ -105,14 +105,15 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     let mut rounds: Vec<_> = rounds.collect();
     let mut further = further_errors(stage, &rounds);
     // Within a burst, a later record may overwrite what a fault has lost, remove what that has left, or resume the failed work.
-    let has_entries = stage.setup.contracts.values().any(|contract| contract.has_pending_entries);
+    let has_entries = stage.setup.contracts.values().any(|contract| contract.has_pending_entries)
+        || has_state(stage);
     if stage.plan.run.paced {
         let repeated = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
             use Fault::*;
-            // Restarts and long outages are costly, and are repeated only for a program that has a place for the failed work.
             match it.fault {
-                Kill | Terminate | PowerLoss | LeaderIsolated => has_entries || has_state(stage),
-                Unavailable | Refuse | Offline if it.length.is_long() => has_entries,
+                // Only what is stored outlasts a restart.
+                Kill | Terminate | PowerLoss | LeaderIsolated => has_entries,
+                Unavailable | Refuse | Offline if it.length.is_long() => true,
                 _ if it.length.is_long() => false,
                 Error | Reset | BulkItem | RejectRecords => true,
                 Unavailable | Refuse | Throttle | Hang => it.point.peer.is_some(),
@@ -122,7 +123,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         let alone: Vec<_> = repeated
             .map(|it| Round {
                 faults: vec![Injection { count: 1, ..it.clone() }],
-                load: Load::Single,
+                load: Load::First(1),
             })
             .collect();
         rounds.extend(alone);
@@ -197,7 +198,7 @@ fn further_errors(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     // A point is counted in a burst without faults.
     let records = sizes(stage, &WITHOUT_FAULTS.map(|load| Round { faults: Vec::new(), load }))
         [WITHOUT_FAULTS.len()];
-    let samples = stage.plan.producers.values().map(|it| it.samples.len() as u64).fold(1, u64::max);
+    let samples = stage.samples();
     let errors =
         rounds.iter().map(|round| &round.faults[0]).filter(|Injection { fault, point, .. }| {
             let is_repeated = point.times > records * stage.sources().count() as u64;
@@ -205,7 +206,7 @@ fn further_errors(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
         });
     let all = errors.flat_map(|error| {
         let writes = (error.point.times * samples).div_ceil(records).min(MAX_WRITES);
-        let load = if samples == 1 { Load::Single } else { Load::Trickle };
+        let load = if samples == 1 { Load::First(1) } else { Load::Trickle };
         (1..=writes)
             .map(move |count| Round { faults: vec![Injection { count, ..error.clone() }], load })
     });

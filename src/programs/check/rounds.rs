@@ -80,6 +80,24 @@ impl Round {
         self.faults.iter().any(|it| it.length.is_long() || it.fault == Fault::HandoverInOutage)
     }
 
+    /// True if its input ends with the record that meets its fault.
+    pub fn ends_at_fault(&self) -> bool {
+        matches!(self.load, Load::First(_))
+    }
+
+    /// Returns the round to try if its point did not occur. A later sample may reach that. A point that is rare or depends on a timer
+    /// gets a longer load.
+    pub fn retried(&self, stage: &Stage) -> Round {
+        let mut again = self.clone();
+        match self.load {
+            Load::First(records) if records < stage.cycle() => {
+                again.load = Load::First(records + 1)
+            }
+            _ => (again.load, again.faults[0].count) = (Load::Steady, 1),
+        }
+        again
+    }
+
     pub fn setting(&self) -> Setting {
         match self.fault() {
             // After a fault of a broker, leaders move back within minutes, and a client would notice new partitions by that.
@@ -170,7 +188,7 @@ impl Round {
             Load::Burst => vec![(stage.burst(), 0), (STRAGGLERS, 1_000)],
             Load::Trickle => vec![(stage.burst(), 500)],
             Load::Steady => vec![(MAX_LOAD, 300)],
-            Load::Single => vec![(1, 0)],
+            Load::First(records) => vec![(records, if records > 1 { 1_000 } else { 0 })],
             Load::Interleaved => vec![(stage.burst() + STRAGGLERS, 0)],
             Load::Whole => vec![(RECORDS - 2 * stage.probe - stage.closing(), 0)],
         }
@@ -182,7 +200,7 @@ impl Round {
         let mut all = Vec::new();
         for (index, Injection { fault, length, .. }) in self.faults.iter().enumerate() {
             // These take effect only after the send at which they fire, which may be the round's only one.
-            let records = if self.load == Load::Single { 1 } else { stage.burst() };
+            let records = if self.ends_at_fault() { 1 } else { stage.burst() };
             all.extend(
                 matches!(fault, Offline | RejectRecords)
                     .then(|| (index, Span::from_millis(1_000), (records, 100))),
@@ -191,7 +209,7 @@ impl Round {
             let outage = length
                 .time()
                 .filter(|_| matches!(fault, Unavailable | Refuse | Offline | ClusterOutage));
-            let may_hide = stage.has_totals() || self.load == Load::Single;
+            let may_hide = stage.has_totals() || self.ends_at_fault();
             all.extend(outage.filter(|_| !may_hide).map(|it| (index, it, (stage.probe, 500))));
         }
         all
@@ -323,14 +341,19 @@ pub(crate) fn sizes(stage: &Stage, rounds: &[Round]) -> Vec<u64> {
     let mut sent = 0;
     let mut with_probe = |before: u64, unit: u64| {
         let probe = stage.probes.get((sent + before) as usize).filter(|_| is_regular);
-        let size = (before + probe.unwrap_or(&stage.probe)).next_multiple_of(unit);
+        let size = (sent + before + probe.unwrap_or(&stage.probe)).next_multiple_of(unit) - sent;
         sent += size;
         size
     };
+    // The round with this index begins with a story and, if it counts samples, with the first.
+    let unit = |index: usize| match rounds.get(index) {
+        Some(round) if round.ends_at_fault() => stage.cycle(),
+        _ => stage.pass,
+    };
     let is_cold = rounds.iter().any(|round| round.fault() == Some(Fault::FirstKill));
-    let mut sizes = vec![if is_cold { 0 } else { with_probe(0, stage.pass) }];
-    for round in rounds {
-        let unit = if round.load == Load::Whole { 1 } else { stage.pass };
+    let mut sizes = vec![if is_cold { 0 } else { with_probe(0, unit(0)) }];
+    for (index, round) in rounds.iter().enumerate() {
+        let unit = if round.load == Load::Whole { 1 } else { unit(index + 1) };
         sizes.push(with_probe(round.before_fresh(stage), unit));
     }
     sizes.push(if stage.closing() > 0 { with_probe(0, stage.pass) } else { 0 });

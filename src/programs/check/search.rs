@@ -23,7 +23,7 @@ use crate::points::Point;
 use crate::reduce::reduce;
 use crate::reference::{Activity, Reference};
 use crate::rounds::{Round, Setting, packs};
-use crate::space::{Fault, Load};
+use crate::space::Fault;
 use crate::stage::{Members, Serial, Stage};
 
 /// The random rounds that are generated before the corpus learns from them.
@@ -232,18 +232,18 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
                 .any(|it| (it.fault, &it.point) == (long.faults[0].fault, &long.faults[0].point))
         });
         self.ledger.lock().closed.coverage.implied = implied.filter_map(|it| it.fault()).collect();
-        // A point that is rare or depends on a timer gets a longer load.
-        let missed = tried.iter().filter(|it| it.has_begun && !it.has_fired).map(|it| {
-            let mut again = Round { load: Load::Steady, ..it.round().clone() };
-            again.faults[0].count = 1;
-            again
-        });
-        let missed: Vec<_> = missed.collect();
-        self.plan(missed.len());
-        let later =
-            self.run(Batch::Singles, &attempts(&self.stage, [missed, long].concat(), false));
-        self.ledger.lock().closed.coverage.missed = missed_rounds(&later);
-        tried.extend(later);
+        let missed = tried.iter().filter(|it| it.has_begun && !it.has_fired);
+        let mut missed = Vec::from_iter(missed.map(|it| it.round().retried(&self.stage)));
+        while !(missed.is_empty() && long.is_empty()) {
+            self.plan(missed.len());
+            let rounds = [missed, std::mem::take(&mut long)].concat();
+            let later = self.run(Batch::Singles, &attempts(&self.stage, rounds, false));
+            let (open, last): (Vec<_>, _) =
+                missed_rounds(&later).into_iter().partition(Round::ends_at_fault);
+            self.ledger.lock().closed.coverage.missed.extend(last);
+            missed = open.iter().map(|round| round.retried(&self.stage)).collect();
+            tried.extend(later);
+        }
         tried
     }
 
@@ -388,15 +388,15 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             Vec::from_iter(new.map(|(claim, anomaly)| claims[claim].title(anomaly.as_ref())));
         let has_new_question = |tried: &Tried| {
             let asked = &self.ledger.lock().closed.questions;
-            tried.is_unsettled
-                && is_incidental(tried)
+            (tried.has_delay() || (tried.is_unsettled && is_incidental(tried)))
                 && !tried.questions.iter().all(|question| asked.has(question))
         };
         if !titles.is_empty()
             || (known.is_some() && has_time() && rounds.iter().any(has_new_question))
         {
             self.update(|ledger| {
-                let settled = rounds.drain(..).filter(|tried| !tried.is_unsettled);
+                let settled =
+                    rounds.drain(..).filter(|tried| !tried.is_unsettled && !tried.has_delay());
                 ledger.record(job, settled.map(Tried::incidental));
                 ledger.suspected.insert(job, titles);
             });

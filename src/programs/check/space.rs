@@ -128,8 +128,8 @@ pub(crate) enum Load {
     Trickle,
     /// One by one, for longer than the usual interval of auto-commit.
     Steady,
-    /// One record, whose entries in a keyed store no other overwrites or removes.
-    Single,
+    /// The first samples, up to the one that meets the fault. So no other record overwrites, removes or resumes what that leaves.
+    First(u64),
     /// The first records of several stories before the fault, their second ones as it hits, and the rest later.
     Interleaved,
     /// All records of the serial run at once.

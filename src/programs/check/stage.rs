@@ -119,7 +119,17 @@ impl Stage {
 
     /// Returns the number of records of each source in a burst, which has every sample.
     pub fn burst(&self) -> u64 {
-        self.plan.producers.values().map(|it| it.samples.len() as u64).fold(BURST, u64::max)
+        self.samples().max(BURST)
+    }
+
+    /// Returns the most samples that a producer has, and at least 1.
+    pub fn samples(&self) -> u64 {
+        self.plan.producers.values().map(|it| it.samples.len() as u64).fold(1, u64::max)
+    }
+
+    /// Returns the number of records of each source after which its samples begin again.
+    pub fn cycle(&self) -> u64 {
+        if self.has_stories() { self.pass } else { self.samples() }
     }
 
     /// True if records may take different paths through a program.

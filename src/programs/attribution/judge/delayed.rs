@@ -71,7 +71,7 @@ impl Judge<'_> {
             }
         }
         let all = first.into_iter().map(|((at, output), input)| {
-            let what = format!("{input} lacked its output at {output} until further input arrived");
+            let what = format!("{input} still lacked its output at {output} after `run.idle-timeout`, and got it only after further input");
             let answer =
                 Question::waiver(Untested::Delays(&output), "further input always follows");
             let (of, about) = (of.clone(), Some(Deviation::Shortfall));

@@ -446,7 +446,7 @@ impl SerialRun {
     }
 
     /// Returns how long an output has come after its input, if the last inputs of the run lack that time.
-    pub(crate) fn overdue(&self, output: &Observed<'_>) -> Option<Duration> {
+    pub(crate) fn excess_delay(&self, output: &Observed<'_>) -> Option<Duration> {
         Some(Duration::from_nanos(output.write.at.saturating_sub(self.received[output.work])))
             .filter(|delay| *delay > self.awaited)
     }

@@ -253,7 +253,7 @@ impl Runs<'_> {
             if let Class::Generated(source, number) = class {
                 if one.len() != other.len() {
                     let late = self.runs.iter().zip(all).flat_map(|(run, outputs)| {
-                        outputs.iter().filter_map(|output| run.overdue(output))
+                        outputs.iter().filter_map(|output| run.excess_delay(output))
                     });
                     if let Some(within) = late.max().and_then(ContractPlan::within_for) {
                         return Err(Obstacle::Other(format!(
