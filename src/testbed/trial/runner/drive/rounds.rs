@@ -39,8 +39,6 @@ struct Rounds {
     disturbed: Instant,
     /// Whether the groups commit all that they have read; `None` until they have read something.
     commits: Option<bool>,
-    /// True if the last milestone was reached by the idle timeout.
-    has_timed_out: bool,
 }
 
 impl Driver<'_> {
@@ -59,10 +57,6 @@ impl Driver<'_> {
                 Next::Wait => {}
                 Next::Record(name) => {
                     rounds.disturbed = now;
-                    rounds.has_timed_out = self.progress.has_timed_out(now);
-                    if rounds.has_timed_out {
-                        self.progress.on_healed(now);
-                    }
                     self.record(TrialEvent::Milestone { name });
                 }
                 Next::End => return Ok(Some(PhaseEnd::Quiescent)),
@@ -91,19 +85,13 @@ impl Driver<'_> {
         let awaits_removal =
             self.host.awaits_removal(self) && (self.is_done() || progress.has_committed(machines));
         let awaits_input = nemesis.awaited_since(CaughtUp).is_some() && !awaits_removal;
-        let is_silent =
-            progress.silence(now) >= PATIENCE.min(self.plan.idle_timeout().mul_f64(0.9));
-        // A program that still holds its work after the fresh input gets no second idle timeout.
-        let is_stuck = rounds.has_timed_out
-            && is_silent
-            && !progress.has_committed(machines)
-            && self.host.has_overdue_output(self);
-        if is_stuck || progress.has_timed_out(now) {
+        if progress.has_timed_out(now) {
             // Fresh input tells a loss from a hang, and from work that the program resumes only with its next record.
             // A crash loop needs no such test.
             let is_running = !machines.names().iter().any(|name| machines.is_restarting(name));
             if awaits_input && is_running && !self.is_short() && self.host.has_overdue_output(self)
             {
+                progress.on_healed(now);
                 return Next::Record(CaughtUp);
             }
             self.host.record_hangs(self);
@@ -111,6 +99,8 @@ impl Driver<'_> {
         } else if awaits_removal {
             return Next::Wait;
         }
+        let is_silent =
+            progress.silence(now) >= PATIENCE.min(self.plan.idle_timeout().mul_f64(0.9));
         let is_restored = now >= rounds.disturbed + REACTION
             && self.is_done()
             && progress.unsettled(machines).is_none()
