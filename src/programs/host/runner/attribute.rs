@@ -111,6 +111,8 @@ impl Watcher for Attributor {
             *self.answers.lock() = Answers::default();
         }
         if let Some(observed) = Observation::of(event, &self.plan) {
+            // A printed line can complete a record, and is no change for the costlier answers.
+            self.answers.lock().has_overdue_output = None;
             self.derived.lock().extend(self.attribution.lock().apply(&observed));
         }
     }
