@@ -1,6 +1,6 @@
 //! Diagnoses dead, silent or idle members that block their group.
 
-use retrial_history::{Event, GroupChange, ProgramEvent, RemovalReason};
+use retrial_history::{Event, GroupChange, ProgramEvent, RemovalReason, TrialEvent};
 use retrial_invariants::{Evidence, Reason, at};
 use retrial_model::{MachineState, machine_of};
 use retrial_plan::Cause;
@@ -151,10 +151,15 @@ pub(super) fn blocked_owner(
         })
         .last()?;
     let poll = case.history.event(*entry.delivered.last()?);
+    // The work on the fresh input that follows a milestone is no retry.
+    let milestone = case
+        .events_on("trial", poll.id..hang.id)
+        .rfind(|event| matches!(event.kind.trial(), Some(TrialEvent::Milestone { .. })));
+    let stalled = milestone.unwrap_or(poll).at;
     let is_active = case.events_on(&hang.node, poll.id..).any(|event| {
         use ProgramEvent::{PeerRequested, Sent};
         matches!(event.kind.program(), Some(PeerRequested { .. } | Sent { .. }))
-            && event.at > poll.at.midpoint(hang.at)
+            && event.at > stalled.midpoint(hang.at)
     });
     let is_in_hand = poll.node == *owner && case.stop_after(&hang.node, poll.id).is_none();
     let failure = case.failed.get(&(group, partition, *offset));
