@@ -22,6 +22,5 @@ for message in messages(consumer):
             consumer.seek(TopicPartition(message.topic(), message.partition(), message.offset()))
         continue
     position = TopicPartition(message.topic(), message.partition(), message.offset() + 1)
-    # Without a timeout, this call can block for ten minutes after the coordinator's broker has crashed.
-    producer.send_offsets_to_transaction([position], consumer.consumer_group_metadata(), 60)
+    producer.send_offsets_to_transaction([position], consumer.consumer_group_metadata())
     producer.commit_transaction()
