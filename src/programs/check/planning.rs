@@ -192,7 +192,7 @@ fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     rounds.collect()
 }
 
-/// Returns an error for each write of a kind that one record makes several times. Each may have error handling of its own.
+/// Returns an error for each write of a kind that one record or several samples make. Each may have error handling of its own.
 fn further_errors(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     const MAX_WRITES: u64 = 6;
     // A point is counted in a burst without faults.
@@ -201,16 +201,27 @@ fn further_errors(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     let samples = stage.samples();
     let errors =
         rounds.iter().map(|round| &round.faults[0]).filter(|Injection { fault, point, .. }| {
-            let is_repeated = point.times > records * stage.sources().count() as u64;
-            stage.plan.run.paced && *fault == Fault::Error && point.is_write && is_repeated
+            stage.plan.run.paced && *fault == Fault::Error && point.is_write
         });
-    let all = errors.flat_map(|error| {
+    let mut all = Vec::new();
+    for error in errors {
         let writes = (error.point.times * samples).div_ceil(records).min(MAX_WRITES);
-        let load = if samples == 1 { Load::First(1) } else { Load::Trickle };
-        (1..=writes)
-            .map(move |count| Round { faults: vec![Injection { count, ..error.clone() }], load })
-    });
-    all.collect()
+        let rounds = |load| {
+            (1..=writes).map(move |count| Round {
+                faults: vec![Injection { count, ..error.clone() }],
+                load,
+            })
+        };
+        let is_repeated = error.point.times > records * stage.sources().count() as u64;
+        if is_repeated && samples > 1 {
+            all.extend(rounds(Load::Trickle));
+        }
+        // Each is retried with further samples until it occurs, so it meets the last record of its round.
+        if is_repeated || samples > 1 {
+            all.extend(rounds(Load::First(1)));
+        }
+    }
+    all
 }
 
 /// Returns the rounds in which one member alone has sent or written what no trial without faults does, such as a dead letter.
