@@ -489,9 +489,9 @@ fn a_send_counts_at_a_milestone_only_if_its_transaction_has_committed() {
                 kinds.splice(..0, before);
                 if commits_late { &mut held } else { &mut kinds }.extend(after);
             }
-            kinds.into_iter().for_each(|kind| _ = run.append(event.node.clone(), None, kind));
+            kinds.into_iter().for_each(|kind| run.append(event.node.clone(), None, kind));
         }
-        held.into_iter().for_each(|kind| _ = run.append("store".into(), None, kind));
+        held.into_iter().for_each(|kind| run.append("store".into(), None, kind));
         let (mut attribution, mut sends) = (apply(&plan(""), Some(&spec), "").0, Sends::default());
         for event in &run.events {
             sends.observe(event);

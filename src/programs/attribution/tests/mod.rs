@@ -54,6 +54,14 @@ fn planted(plan: &Plan) -> PlantedIds {
     PlantedIds::new(plan, |_, number, _| order(number))
 }
 
+const DEFECTS: [(&str, Irregularity); 5] = [
+    ("malformed", Irregularity::Malformed),
+    ("keyless", Irregularity::MissingKey),
+    ("tombstone", Irregularity::Tombstone),
+    ("unusual", Irregularity::Unusual),
+    ("null", Irregularity::Unusual),
+];
+
 /// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `joins` gives it the partition,
 /// `fault` is a fault, `calm` ends its round, and `heals` the load. `wait 5` lets five seconds pass. In a serial run, `aborted` marks a send whose transaction is aborted. Consecutive ones are in the
 /// same transaction. A send that ends with `>1` goes to that partition.
@@ -86,15 +94,8 @@ fn history(plan: &Plan, steps: &str) -> History {
         } else if let Ok(number) = head.parse::<u64>() {
             let producer = if rest == "foreign" { "web" } else { "shop" };
             let record = RecordId { producer: producer.into(), number, attempt: 1 };
-            let defect = [
-                ("malformed", Irregularity::Malformed),
-                ("keyless", Irregularity::MissingKey),
-                ("tombstone", Irregularity::Tombstone),
-                ("unusual", Irregularity::Unusual),
-                ("null", Irregularity::Unusual),
-            ];
             let (rest, fields) = rest.split_once(' ').unwrap_or((rest, ""));
-            if let Some((_, with)) = defect.into_iter().find(|(name, _)| *name == rest) {
+            if let Some((_, with)) = DEFECTS.into_iter().find(|(name, _)| *name == rest) {
                 let waived = ProgramEvent::Waived { record: record.clone(), with: Some(with) };
                 history.append("shop".into(), None, waived.into());
             }
