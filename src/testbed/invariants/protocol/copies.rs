@@ -4,7 +4,7 @@
 //! Replicas compact independently, so their batches cannot be compared. The final log shows only the last leader's
 //! copy, and only after later records have superseded most of the earlier ones.
 
-use retrial_history::{BatchAt, Event, EventId, LogChange, ProgramEvent, RecordId};
+use retrial_history::{BatchAt, END, Event, EventId, LogChange, ProgramEvent, RecordId};
 use retrial_model::{Acked, Model};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, TopicPartition};
@@ -62,7 +62,7 @@ fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
         let mut of_key = sends.get(&(acked.partition.topic.as_str(), key)).into_iter().flatten();
         let replaced = of_key.find(|(_, other)| may_follow(model, other, acked));
         let ends = [replaced.map(|(sent, _)| *sent), tombstone_removal(model, acked)];
-        needed.push((acked, ends.into_iter().flatten().min().unwrap_or(EventId(u32::MAX))));
+        needed.push((acked, ends.into_iter().flatten().min().unwrap_or(END)));
     }
     needed
 }

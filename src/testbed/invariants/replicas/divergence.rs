@@ -3,7 +3,7 @@
 //! This needs the whole history, because the cause depends on whether the follower truncates its own records after
 //! exposing them, or never does.
 
-use retrial_history::{EventId, NodeName, ReplicaChange};
+use retrial_history::{END, EventId, NodeName, ReplicaChange};
 use retrial_plan::Cause;
 use retrial_types::Offset;
 
@@ -50,8 +50,7 @@ impl Partition<'_> {
                     *end <= last && self.truncation(node, last, it.id, *event).is_none();
                 is_pending.then_some((it.id, leader, end))
             })?;
-        let (truncation, says) =
-            self.truncation(node, own.batch.last, *event, EventId(u32::MAX))?;
+        let (truncation, says) = self.truncation(node, own.batch.last, *event, END)?;
         let learns = format!("{node} learns that its log diverges from {leader}'s at {end}");
         let why = vec![Evidence::new(reported, learns), Evidence::new(truncation, says)];
         Some((Cause::ShownBeforeTruncation, why))

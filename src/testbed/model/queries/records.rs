@@ -1,7 +1,7 @@
 //! Queries about records: when they were sent, how their sends ended, and whether the logs have them.
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, NodeName, Outcome, ProgramEvent, RecordId,
+    ClientEvent, END, Event, EventId, EventKind, NodeName, Outcome, ProgramEvent, RecordId,
 };
 use retrial_plan::{Reference, Subject};
 use retrial_types::{Offset, TopicPartition};
@@ -53,7 +53,7 @@ impl<'a> Model<'a> {
         let sent = self.sent(id)?;
         let retries = self.retries.get(&self.history.event(sent).node)?;
         let later = &retries[retries.partition_point(|event| event.id <= sent)..];
-        let ended = self.ended.get(id).copied().unwrap_or(EventId(u32::MAX));
+        let ended = self.ended.get(id).copied().unwrap_or(END);
         later.iter().copied().take_while(|event| event.id < ended).find(|event| {
             matches!(event.kind.client(), Some(ClientEvent::BatchRetried { partition: at, .. })
                 if at == partition)

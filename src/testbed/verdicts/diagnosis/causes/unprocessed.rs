@@ -5,8 +5,8 @@
 
 use retrial_guarantees::{Required, Survival};
 use retrial_history::{
-    Change, ClientEvent, Event, EventId, EventKind, Field, Output, PROGRAM_FAILED, PositionReason,
-    ProgramEvent,
+    Change, ClientEvent, END, Event, EventId, EventKind, Field, Output, PROGRAM_FAILED,
+    PositionReason, ProgramEvent,
 };
 use retrial_invariants::{Evidence, LostByElection, Reason};
 use retrial_model::{Acked, Commit, Entry, PartitionTimeline, first_after};
@@ -32,8 +32,6 @@ pub(crate) struct Missed<'a> {
     /// True if the commit covered another record at this offset, which the log has lost since.
     pub replaced: bool,
 }
-
-const END: EventId = EventId(u32::MAX);
 
 /// Returns why the group never completed the record. The second value is the handler's failure, the hand-off to a
 /// worker, or the end of the transaction, if that is the cause.
