@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_attribution::{Attribution, Awaited, Derived, Observation, Sends};
-use retrial_env::{Instant, Lock};
+use retrial_env::Lock;
 use retrial_history::{Deviation, Event, History, Recorder, Watcher};
 use retrial_plan::Plan;
 
@@ -22,8 +22,6 @@ pub(super) struct Attributor {
 /// What the driver has asked since the last change. It polls far more often than a program acts.
 #[derive(Default)]
 struct Answers {
-    /// The time of the last input or output.
-    changed: Instant,
     deviations: Option<Vec<Deviation>>,
     awaited: Option<Option<Awaited>>,
     awaits_removal: Option<bool>,
@@ -48,9 +46,9 @@ impl Attributor {
         Some(this)
     }
 
-    /// Returns how the totals may differ from the serial runs. `changed` is the time of the last input or output.
-    pub fn deviations(&self, changed: Instant) -> Vec<Deviation> {
-        self.cached(changed, |answers| &mut answers.deviations, Attribution::deviations)
+    /// Returns how the totals may differ from the serial runs.
+    pub fn deviations(&self) -> Vec<Deviation> {
+        self.cached(|answers| &mut answers.deviations, Attribution::deviations)
     }
 
     /// See [`Attribution::inexact_total`].
@@ -59,17 +57,13 @@ impl Attributor {
     }
 
     /// See [`Attribution::has_overdue_output`].
-    pub fn has_overdue_output(&self, changed: Instant) -> bool {
-        self.cached(
-            changed,
-            |answers| &mut answers.has_overdue_output,
-            Attribution::has_overdue_output,
-        )
+    pub fn has_overdue_output(&self) -> bool {
+        self.cached(|answers| &mut answers.has_overdue_output, Attribution::has_overdue_output)
     }
 
     /// See [`Attribution::awaits_removal`].
-    pub fn awaits_removal(&self, changed: Instant) -> bool {
-        self.cached(changed, |answers| &mut answers.awaits_removal, Attribution::awaits_removal)
+    pub fn awaits_removal(&self) -> bool {
+        self.cached(|answers| &mut answers.awaits_removal, Attribution::awaits_removal)
     }
 
     /// See [`Attribution::has_obscured_totals`].
@@ -78,8 +72,8 @@ impl Attributor {
     }
 
     /// Returns what is missing so far, although no checker waits for it.
-    pub fn awaited(&self, changed: Instant) -> Option<Awaited> {
-        self.cached(changed, |answers| &mut answers.awaited, Attribution::awaited)
+    pub fn awaited(&self) -> Option<Awaited> {
+        self.cached(|answers| &mut answers.awaited, Attribution::awaited)
     }
 
     /// Adds what can be derived only from the finished history.
@@ -89,17 +83,13 @@ impl Attributor {
         derived.into_iter().for_each(|it| history.append(it.node, it.cause, it.event.into()));
     }
 
-    /// Returns an answer that is computed once for each time of a change.
+    /// Returns an answer that is computed once after each change.
     fn cached<T: Clone>(
         &self,
-        changed: Instant,
         slot: fn(&mut Answers) -> &mut Option<T>,
         compute: fn(&Attribution, &Sends) -> T,
     ) -> T {
         let mut answers = self.answers.lock();
-        if answers.changed != changed {
-            *answers = Answers { changed, ..Answers::default() };
-        }
         let compute = || compute(&self.attribution.lock(), &self.sends.lock());
         slot(&mut answers).get_or_insert_with(compute).clone()
     }
@@ -107,12 +97,11 @@ impl Attributor {
 
 impl Watcher for Attributor {
     fn observe(&self, event: &Event) {
-        if self.sends.lock().observe(event) {
+        let observed = Observation::of(event, &self.plan);
+        if self.sends.lock().observe(event) || observed.is_some() {
             *self.answers.lock() = Answers::default();
         }
-        if let Some(observed) = Observation::of(event, &self.plan) {
-            // A printed line can complete a record, and is no change for the costlier answers.
-            self.answers.lock().has_overdue_output = None;
+        if let Some(observed) = observed {
             self.derived.lock().extend(self.attribution.lock().apply(&observed));
         }
     }

@@ -192,18 +192,16 @@ impl Host for Real {
             || (phase == Phase::Drain && hosted.awaits_outputs())
     }
 
-    fn deviations(&self, driver: &Driver<'_>) -> Vec<Deviation> {
-        self.with(driver).deviations()
+    fn deviations(&self) -> Vec<Deviation> {
+        self.attributor.as_ref().map(|it| it.deviations()).unwrap_or_default()
     }
 
-    fn has_overdue_output(&self, driver: &Driver<'_>) -> bool {
-        self.attributor
-            .as_ref()
-            .is_some_and(|it| it.has_overdue_output(self.with(driver).changed()))
+    fn has_overdue_output(&self) -> bool {
+        self.attributor.as_ref().is_some_and(|it| it.has_overdue_output())
     }
 
-    fn awaits_removal(&self, driver: &Driver<'_>) -> bool {
-        self.attributor.as_ref().is_some_and(|it| it.awaits_removal(self.with(driver).changed()))
+    fn awaits_removal(&self) -> bool {
+        self.attributor.as_ref().is_some_and(|it| it.awaits_removal())
     }
 
     fn inexact_total(&self) -> Option<Arc<str>> {
@@ -414,31 +412,14 @@ impl Hosted<'_> {
     /// trial if one with a proposed waiver is missing, and until the idle timeout if a total is short or a retry may follow.
     fn awaits_outputs(&self) -> bool {
         let now = self.world.now();
-        let [input, output, progress] = self.progress.with_timelines(|it| {
+        let [input, progress] = self.progress.with_timelines(|it| {
             let callers = it.requests.callers.values().map(|caller| caller.last_progress);
-            [
-                it.work.last_input,
-                it.work.last_output,
-                callers.fold(it.work.last_progress, Instant::max),
-            ]
+            [it.work.last_input, callers.fold(it.work.last_progress, Instant::max)]
         });
-        let awaited = || self.real.attributor.as_ref()?.awaited(input.max(output));
+        let awaited = || self.real.attributor.as_ref()?.awaited();
         now < input + self.real.tail
             || (now < input + super::serial::TAIL && awaited().is_some())
             || (now < progress + self.plan.idle_timeout()
                 && (self.is_short() || awaited() == Some(Awaited::Retry)))
-    }
-
-    /// Returns how the totals differ from the serial runs so far.
-    fn deviations(&self) -> Vec<Deviation> {
-        self.real.attributor.as_ref().map(|it| it.deviations(self.changed())).unwrap_or_default()
-    }
-
-    /// Returns the time of the last input or output.
-    fn changed(&self) -> Instant {
-        self.progress.with_timelines(|it| {
-            let callers = it.requests.callers.values().map(|caller| caller.last_progress);
-            callers.fold(it.work.last_input.max(it.work.last_output), Instant::max)
-        })
     }
 }

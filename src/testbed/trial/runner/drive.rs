@@ -101,17 +101,17 @@ pub trait Host {
     }
 
     /// Returns how their outputs differ from those without faults so far.
-    fn deviations(&self, driver: &Driver<'_>) -> Vec<Deviation> {
+    fn deviations(&self) -> Vec<Deviation> {
         Vec::new()
     }
 
     /// True if an input lacks an output that should need no further input.
-    fn has_overdue_output(&self, driver: &Driver<'_>) -> bool {
+    fn has_overdue_output(&self) -> bool {
         false
     }
 
     /// True if an entry is left that a program should remove without further input, such as a lock.
-    fn awaits_removal(&self, driver: &Driver<'_>) -> bool {
+    fn awaits_removal(&self) -> bool {
         false
     }
 
@@ -478,7 +478,7 @@ impl<'h> Driver<'h> {
 
     /// True if a total lacks some work so far.
     pub fn is_short(&self) -> bool {
-        self.host.deviations(self).contains(&Deviation::Shortfall)
+        self.host.deviations().contains(&Deviation::Shortfall)
     }
 
     /// Describes what in the cluster has not healed yet; `None` after the deadline.

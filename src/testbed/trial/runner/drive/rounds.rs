@@ -39,6 +39,8 @@ struct Rounds {
     disturbed: Instant,
     /// Whether the groups commit all that they have read; `None` until they have read something.
     commits: Option<bool>,
+    /// True if the last milestone was reached only by the idle timeout.
+    has_timed_out: bool,
 }
 
 impl Driver<'_> {
@@ -57,6 +59,10 @@ impl Driver<'_> {
                 Next::Wait => {}
                 Next::Record(name) => {
                     rounds.disturbed = now;
+                    rounds.has_timed_out = self.progress.has_timed_out(now);
+                    if rounds.has_timed_out {
+                        self.progress.on_healed(now);
+                    }
                     self.record(TrialEvent::Milestone { name });
                 }
                 Next::End => return Ok(Some(PhaseEnd::Quiescent)),
@@ -83,30 +89,35 @@ impl Driver<'_> {
         }
         // Further input might remove it in place of a sweeper. Work that is neither finished nor committed may need such input.
         let awaits_removal =
-            self.host.awaits_removal(self) && (self.is_done() || progress.has_committed(machines));
+            self.host.awaits_removal() && (self.is_done() || progress.has_committed(machines));
         let awaits_input = nemesis.awaited_since(CaughtUp).is_some() && !awaits_removal;
-        if progress.has_timed_out(now) {
-            // Fresh input tells a loss from a hang, and from work that the program resumes only with its next record.
-            // A crash loop needs no such test.
+        let is_overdue = || self.host.has_overdue_output();
+        let is_silent =
+            progress.silence(now) >= PATIENCE.min(self.plan.idle_timeout().mul_f64(0.9));
+        // Work that is still uncommitted after the fresh input has had its idle timeout before that.
+        let has_timed_out = progress.has_timed_out(now)
+            || (rounds.has_timed_out
+                && is_silent
+                && !progress.has_committed(machines)
+                && is_overdue());
+        // Fresh input tells a loss from a hang, and from work that the program resumes only with its next record.
+        // A crash loop needs no such test.
+        let may_resume = || {
             let is_running = !machines.names().iter().any(|name| machines.is_restarting(name));
-            if awaits_input && is_running && !self.is_short() && self.host.has_overdue_output(self)
-            {
-                progress.on_healed(now);
-                return Next::Record(CaughtUp);
-            }
+            awaits_input && is_running && !self.is_short() && is_overdue()
+        };
+        if has_timed_out && !may_resume() {
             self.host.record_hangs(self);
             return Next::End;
         } else if awaits_removal {
             return Next::Wait;
         }
-        let is_silent =
-            progress.silence(now) >= PATIENCE.min(self.plan.idle_timeout().mul_f64(0.9));
         let is_restored = now >= rounds.disturbed + REACTION
             && self.is_done()
             && progress.unsettled(machines).is_none()
             && self.unhealed(rounds.disturbed + CLUSTER_HEALS_WITHIN).is_none()
             // A record counts as done after its first send, even if that is aborted.
-            && !self.host.has_overdue_output(self);
+            && !is_overdue();
         let is_committed = || rounds.commits == Some(false) || progress.has_committed(machines);
         if awaits_input {
             // A step may still wait for the commit. Fresh input would overwrite a value that is missing.
@@ -114,10 +125,10 @@ impl Driver<'_> {
             // The values at the milestone are judged, and a replay may still correct one.
             let active = progress.with_timelines(|it| it.work.last_input.max(it.work.last_output));
             let is_idle = || now >= active + IDLE_AFTER && is_committed();
-            let is_over = is_over && (self.host.deviations(self).is_empty() || is_idle());
+            let is_over = is_over && (self.host.deviations().is_empty() || is_idle());
             // An output that is still overdue at the milestone is a question, so a slow retry gets the whole idle timeout.
             let is_due =
-                is_over || (is_silent && !self.is_short() && !self.host.has_overdue_output(self));
+                has_timed_out || is_over || (is_silent && !self.is_short() && !is_overdue());
             return if is_due { Next::Record(CaughtUp) } else { Next::Wait };
         }
         if !is_restored || nemesis.awaited_since(Quiescent).is_none() {
@@ -133,7 +144,7 @@ impl Driver<'_> {
         if progress.with_timelines(|it| it.work.last_input) > Instant::default() {
             rounds.commits.get_or_insert(is_committed);
         }
-        if self.has_lost_a_program() || !self.host.deviations(self).is_empty() {
+        if self.has_lost_a_program() || !self.host.deviations().is_empty() {
             Next::End
         } else if nemesis.is_between_faults()
             && let Some(output) = self.host.inexact_total()
