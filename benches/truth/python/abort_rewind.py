@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 
 from confluent_kafka import Producer, TopicPartition
 from service import BROKERS, BUG, join, look_up, messages
@@ -22,5 +23,9 @@ for message in messages(consumer):
             consumer.seek(TopicPartition(message.topic(), message.partition(), message.offset()))
         continue
     position = TopicPartition(message.topic(), message.partition(), message.offset() + 1)
+    # The call hangs if its cached coordinator has left the cluster, and ignores its timeout (librdkafka issues 5511 and 5456).
+    # So the process exits once the transaction has timed out.
+    signal.alarm(10)
     producer.send_offsets_to_transaction([position], consumer.consumer_group_metadata())
+    signal.alarm(0)
     producer.commit_transaction()
