@@ -6,7 +6,7 @@
 //! An output is *due* once the program has its input. In a join or a saga, the serial run writes it only after a later record with the
 //! same id or key. Then it is due once the program has that record too.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{cell::LazyCell, collections::BTreeMap, sync::Arc};
 
 use retrial_history::{Deviation, END, EventId, Question};
 use retrial_plan::Untested;
@@ -60,12 +60,11 @@ impl Judge<'_> {
     pub fn delays(&self, of: &Arc<str>, logs: &Logs) -> Vec<(Option<EventId>, Question)> {
         let (Ledger { inputs, milestones, healed, .. }, mut first) = (self.ledger, BTreeMap::new());
         let is_followed = |at: &&EventId| inputs.last().is_some_and(|last| last.event > **at);
-        for at in milestones.iter().take_while(is_followed) {
-            for (work, input) in inputs.iter().enumerate() {
-                let is_resumed = |output: &Arc<str>| {
-                    !self.overdue(work, healed.unwrap_or(END), logs).contains(output)
-                };
-                for output in self.overdue(work, *at, logs).into_iter().filter(is_resumed) {
+        for (work, input) in inputs.iter().enumerate() {
+            let never_resumed = LazyCell::new(|| self.overdue(work, healed.unwrap_or(END), logs));
+            for at in milestones.iter().take_while(is_followed) {
+                let overdue = self.overdue(work, *at, logs).into_iter();
+                for output in overdue.filter(|output| !never_resumed.contains(output)) {
                     first.entry((*at, output)).or_insert(input);
                 }
             }

@@ -197,9 +197,10 @@ impl Spec {
         } else {
             ids()
         };
-        // The waiver of everything only says that there is no serial run.
+        // The other waivers are about what a serial run shows, and there is none.
+        let delays = Untested::Delays("").to_string();
         let waivers = plan.contract.get(name).into_iter().flat_map(|own| own.waive.clone());
-        contract.waive.extend(waivers.filter(|(name, _)| name != "*"));
+        contract.waive.extend(waivers.filter(|(name, _)| name.starts_with(&delays)));
         let setup = Arc::new(ContractSetup { contract, ..ContractSetup::default() });
         let mut spec = Spec { declared, setup, other_single: Layout::whole(), ..Spec::default() };
         spec.number_effects();
