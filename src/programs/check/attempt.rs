@@ -109,9 +109,7 @@ impl Tried {
     }
 
     fn asks_to_waive(&self, name: fn(&str) -> Untested<'_>) -> bool {
-        self.questions.iter().any(|question| {
-            question.outputs.iter().any(|output| question.is_answered_by_waiver_of(name(output)))
-        })
+        self.questions.iter().any(|question| question.asks_to_waive(name))
     }
 
     /// True if it counts as a round in which its faults were tried.
@@ -234,7 +232,7 @@ impl Attempt {
         let healed = marks
             .iter()
             .find(|it| *it.1 == TrialEvent::Phase { phase: Phase::Heal })
-            .map_or(EventId(u32::MAX), |it| it.0);
+            .map_or(retrial_history::END, |it| it.0);
         let mut starts: Vec<_> =
             (1..=self.rounds.len()).map_while(|it| fired(&round_id(it))).collect();
         // The warm-up has transactions too.

@@ -7,7 +7,7 @@ use retrial_harness::report::{Column, Status};
 use retrial_history::{Deviation, ProgramEvent, Question};
 use retrial_plan::{
     CallerPlan, Cause, Expectation, ExpectedVerdict, Guarantee, Level, Plan, ServiceCall,
-    StateExpectation, Subject, matches_pattern,
+    StateExpectation, Subject, Untested, matches_pattern,
 };
 use retrial_search::{Anomaly, Find};
 use retrial_verdicts::{ExpectationResult, Trial, Verdict, Violation};
@@ -373,11 +373,14 @@ impl Claim {
     /// True if it holds only if the answer is yes.
     pub(crate) fn depends_on(&self, question: &Question) -> bool {
         let Expectation::Guarantee { guarantee, .. } = self.expectation else { return false };
-        self.symptom != Symptom::RepeatedInput
-            && *question.of == *self.of
-            && Deviation::violating(guarantee)
-                .iter()
-                .any(|how| question.concerns(*how, self.output()))
+        let mut violating = Deviation::violating(guarantee).iter();
+        *question.of == *self.of
+            && match self.symptom {
+                Symptom::RepeatedInput => false,
+                // A delayed output has waited as long as a stall does.
+                Symptom::Stall if question.asks_to_waive(|output| Untested::Delays(output)) => true,
+                _ => violating.any(|how| question.concerns(*how, self.output())),
+            }
     }
 
     /// True if it only gives the verdict on one output. The claim on all of them has its findings.

@@ -216,6 +216,11 @@ impl Question {
         self.answer.starts_with(Question::waiver(name, "").trim_end_matches('"'))
     }
 
+    /// True if its answer waives this about one of its outputs.
+    pub fn asks_to_waive(&self, name: fn(&str) -> Untested<'_>) -> bool {
+        self.outputs.iter().any(|output| self.is_answered_by_waiver_of(name(output)))
+    }
+
     /// True if it concerns this kind of violation, at all outputs or at this one.
     pub fn concerns(&self, how: Deviation, output: Option<&str>) -> bool {
         self.about.is_none_or(|about| about == how)
