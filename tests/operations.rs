@@ -310,6 +310,26 @@ fn no_later_record_removes_a_leftover_lock_or_relays_a_forgotten_row() {
 }
 
 #[test]
+#[ignore = "needs Python"]
+fn an_outage_meets_each_step_of_a_story_as_the_last_record() {
+    let steps = ["opened", "packed", "shipped", "closed"]
+        .map(|state| SAMPLE.replace(r#""amount": 25"#, &format!(r#""state": "{state}""#)));
+    let project = Project::new(&[("main.py", PROGRAM), ("records.jsonl", &steps.join("\n"))]);
+    let flags = "--env=MODE=parks_last_step --records=records.jsonl --pairs=0 --only=unavailable";
+    let mut flags = Vec::from_iter(flags.split(' '));
+    assert_has(&project.check(0, &flags), &["✓ billing does not stall"]);
+    flags.push("--env=BUG=yes");
+    assert_has(&project.check(1, &flags), &["delays of POST", "? billing does not stall"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn fresh_input_gives_uncommitted_work_no_second_idle_timeout() {
+    check("backs_off", 0, "--only=error --env=PAUSE=240");
+    assert_has(&check("backs_off", 1, "--only=error --env=PAUSE=540"), &["✗ billing stalls"]);
+}
+
+#[test]
 #[ignore = "needs Python and Redis"]
 fn a_pause_between_a_read_and_its_write_shows_a_lost_update() {
     let project = Project::new(&[

@@ -30,6 +30,8 @@ const SECOND: [Fault; 9] = {
         LeaderIsolated,
     ]
 };
+/// The most occurrences of a point at which a fault gets a round that ends there.
+pub(crate) const MAX_OCCURRENCES: u64 = 6;
 /// How much likelier a round is to be varied if it has led to new behaviour.
 const NOVELTY: u32 = 8;
 /// The most rounds that are kept to be varied.
@@ -103,7 +105,6 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         Round { faults: vec![it], load }
     });
     let mut rounds: Vec<_> = rounds.collect();
-    let mut further = further_errors(stage, &rounds);
     // Within a burst, a later record may overwrite what a fault has lost, remove what that has left, or resume the failed work.
     let has_entries = stage.setup.contracts.values().any(|contract| contract.has_pending_entries)
         || has_state(stage);
@@ -115,7 +116,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
                 Kill | Terminate | PowerLoss | LeaderIsolated => has_entries,
                 Unavailable | Refuse | Offline if it.length.is_long() => true,
                 _ if it.length.is_long() => false,
-                Error | Reset | BulkItem | RejectRecords => true,
+                Error | Reset | BulkItem | RejectRecords | Offline => true,
                 Unavailable | Refuse | Throttle | Hang => it.point.peer.is_some(),
                 _ => false,
             }
@@ -129,8 +130,6 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         rounds.extend(alone);
     }
     rounds.extend(interleaved(stage, &rounds));
-    further.retain(|round| !rounds.contains(round));
-    rounds.extend(further);
     rounds.extend(within_stories(stage, points));
     // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
     let is_fruitful = |round: &Round| {
@@ -192,36 +191,28 @@ fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     rounds.collect()
 }
 
-/// Returns an error for each write of a kind that one record or several samples make. Each may have error handling of its own.
-fn further_errors(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
-    const MAX_WRITES: u64 = 6;
-    // A point is counted in a burst without faults.
-    let records = sizes(stage, &WITHOUT_FAULTS.map(|load| Round { faults: Vec::new(), load }))
-        [WITHOUT_FAULTS.len()];
-    let samples = stage.samples();
-    let errors =
-        rounds.iter().map(|round| &round.faults[0]).filter(|Injection { fault, point, .. }| {
-            stage.plan.run.paced && *fault == Fault::Error && point.is_write
-        });
-    let mut all = Vec::new();
-    for error in errors {
-        let writes = (error.point.times * samples).div_ceil(records).min(MAX_WRITES);
-        let rounds = |load| {
-            (1..=writes).map(move |count| Round {
-                faults: vec![Injection { count, ..error.clone() }],
-                load,
-            })
-        };
-        let is_repeated = error.point.times > records * stage.sources().count() as u64;
-        if is_repeated && samples > 1 {
-            all.extend(rounds(Load::Trickle));
-        }
-        // Each is retried with further samples until it occurs, so it meets the last record of its round.
-        if is_repeated || samples > 1 {
-            all.extend(rounds(Load::First(1)));
-        }
-    }
-    all
+/// Returns how often a point occurs at most before the samples begin again. Each occurrence may have error handling of its own.
+pub(crate) fn occurrences(stage: &Stage, point: &Point) -> u64 {
+    // A point is counted in a burst without faults, which has every sample.
+    let reference = WITHOUT_FAULTS.map(|load| Round { faults: Vec::new(), load });
+    let cycles = sizes(stage, &reference)[reference.len()] / stage.cycle();
+    let most = point.times.div_ceil(cycles.max(1));
+    // Any other point may be that of a poll, which a timer repeats without end.
+    if point.is_write || point.fits(Aim::Send) { most } else { most.min(stage.cycle()) }
+}
+
+/// Returns the round that follows one whose input ends at its fault. If the fault has fired, it moves on to the next occurrence of its
+/// point. If not, the input gets the next sample. So the last record of a round is the first that can meet its fault.
+pub(crate) fn at_next_occurrence(stage: &Stage, tried: &Tried) -> Option<Round> {
+    let mut round = tried.round().clone();
+    let (Load::First(records), [Injection { point, count, .. }]) =
+        (&mut round.load, &mut round.faults[..])
+    else {
+        return None;
+    };
+    *(if tried.has_fired { &mut *count } else { &mut *records }) += 1;
+    let is_left = *count <= occurrences(stage, point).min(MAX_OCCURRENCES);
+    (is_left && *records <= stage.cycle()).then_some(round)
 }
 
 /// Returns the rounds in which one member alone has sent or written what no trial without faults does, such as a dead letter.

@@ -18,7 +18,9 @@ use crate::error::CheckError;
 use crate::ledger::{Batch, Ledger};
 use crate::options::Options;
 use crate::outcome::{Finding, Outcome};
-use crate::planning::{Corpus, early_commits, pairs, singles, with_local_state, with_new_writes};
+use crate::planning::{
+    Corpus, at_next_occurrence, early_commits, pairs, singles, with_local_state, with_new_writes,
+};
 use crate::points::Point;
 use crate::reduce::reduce;
 use crate::reference::{Activity, Reference};
@@ -133,6 +135,7 @@ fn search(
     search.has_ended |= options.fails_fast && search.has_failed();
     search.has_ended |= search.advance(0).is_break();
     tried.extend(search.singles(own));
+    tried.extend(search.later_occurrences(&tried));
     search.stage = with_found_topics(&search.stage, &tried);
     search.repeat(Members::First, with_local_state(&search.stage, &points, &tried));
     tried.extend(search.repeat(Members::All, with_new_writes(&search.stage, &points, &tried)));
@@ -245,6 +248,23 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             tried.extend(later);
         }
         tried
+    }
+
+    /// Repeats each round that has ended at its fault for the further occurrences of its point, until one fails.
+    fn later_occurrences(&mut self, singles: &[Tried]) -> Vec<Tried> {
+        let (stage, accepted) = (Arc::clone(&self.stage), &self.options.accepted);
+        let next = |tried: &Tried| {
+            at_next_occurrence(&stage, tried).filter(|_| !has_new_failure(tried, accepted))
+        };
+        let mut rounds =
+            Vec::from_iter(singles.iter().filter(|tried| tried.has_fired).filter_map(next));
+        let mut all = Vec::new();
+        while !rounds.is_empty() {
+            let tried = self.repeat(stage.members, rounds);
+            rounds = tried.iter().filter_map(next).collect();
+            all.extend(tried);
+        }
+        all
     }
 
     fn repeat(&mut self, members: Members, rounds: Vec<Round>) -> Vec<Tried> {
