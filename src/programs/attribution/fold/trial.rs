@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use retrial_history::{Change, Delivery, Deviation, END, RecordId, Source};
+use retrial_history::{Change, Delivery, Deviation, END, EventId, RecordId, Source};
 use retrial_plan::{Irregularity, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -208,13 +208,14 @@ impl Attribution {
         })
     }
 
-    /// True if an input lacks an output that needs no further input in the serial run.
-    pub fn has_overdue_output(&self, sends: &Sends) -> bool {
+    /// Returns the first input that lacks an output which needs no further input in the serial run.
+    pub fn first_overdue(&self, sends: &Sends) -> Option<EventId> {
         let logs = &sends.lower_bound();
-        self.subjects.iter().any(|subject| {
-            let mut works = 0..subject.ledger.inputs.len();
-            works.any(|work| !subject.judge().overdue(work, END, logs).is_empty())
-        })
+        let firsts = self.subjects.iter().filter_map(|subject| {
+            let mut inputs = subject.ledger.inputs.iter().enumerate();
+            inputs.find(|(work, _)| !subject.judge().overdue(*work, END, logs).is_empty())
+        });
+        firsts.map(|(_, input)| input.event).min()
     }
 
     /// True if a lock or a row of an outbox is left, whose removal by further input would hide that.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use retrial_attribution::{Attribution, Awaited, Derived, Observation, Sends};
 use retrial_env::Lock;
-use retrial_history::{Deviation, Event, History, Recorder, Watcher};
+use retrial_history::{Deviation, Event, EventId, History, Recorder, Watcher};
 use retrial_plan::Plan;
 
 use super::{corpus::final_logs, planted::planted_ids, serial::Specs};
@@ -25,7 +25,7 @@ struct Answers {
     deviations: Option<Vec<Deviation>>,
     awaited: Option<Option<Awaited>>,
     awaits_removal: Option<bool>,
-    has_overdue_output: Option<bool>,
+    first_overdue: Option<Option<EventId>>,
 }
 
 impl Attributor {
@@ -56,9 +56,9 @@ impl Attributor {
         self.attribution.lock().inexact_total(&self.sends.lock())
     }
 
-    /// See [`Attribution::has_overdue_output`].
-    pub fn has_overdue_output(&self) -> bool {
-        self.cached(|answers| &mut answers.has_overdue_output, Attribution::has_overdue_output)
+    /// See [`Attribution::first_overdue`].
+    pub fn first_overdue(&self) -> Option<EventId> {
+        self.cached(|answers| &mut answers.first_overdue, Attribution::first_overdue)
     }
 
     /// See [`Attribution::awaits_removal`].

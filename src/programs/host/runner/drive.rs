@@ -14,7 +14,7 @@ use futures_util::future::LocalBoxFuture;
 use retrial_apache::{Apache, add_apache_kafka};
 use retrial_attribution::Awaited;
 use retrial_env::Instant;
-use retrial_history::{Deviation, Phase, TrialEvent, cut_off_reason};
+use retrial_history::{Deviation, EventId, Phase, TrialEvent, cut_off_reason};
 use retrial_machines::{Exit, Machines, Placement, Program};
 use retrial_plan::{Plan, ServiceCall};
 use retrial_processes::Tuning;
@@ -196,8 +196,8 @@ impl Host for Real {
         self.attributor.as_ref().map(|it| it.deviations()).unwrap_or_default()
     }
 
-    fn has_overdue_output(&self) -> bool {
-        self.attributor.as_ref().is_some_and(|it| it.has_overdue_output())
+    fn first_overdue(&self) -> Option<EventId> {
+        self.attributor.as_ref()?.first_overdue()
     }
 
     fn awaits_removal(&self) -> bool {

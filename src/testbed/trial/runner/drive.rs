@@ -7,7 +7,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use retrial_env::Instant;
 use retrial_history::{
-    Deviation, EventKind, FinalEvent, LogChange, NodeName, Phase, TransactionalBatch, TrialEvent,
+    Deviation, EventId, EventKind, FinalEvent, LogChange, NodeName, Phase, TransactionalBatch,
+    TrialEvent,
 };
 use retrial_machines::{
     Machines, Placement, Program, Status, add_brokers, bootstrap, contents, transactions,
@@ -105,9 +106,9 @@ pub trait Host {
         Vec::new()
     }
 
-    /// True if an input lacks an output that should need no further input.
-    fn has_overdue_output(&self) -> bool {
-        false
+    /// Returns the first input that lacks an output which should need no further input.
+    fn first_overdue(&self) -> Option<EventId> {
+        None
     }
 
     /// True if an entry is left that a program should remove without further input, such as a lock.

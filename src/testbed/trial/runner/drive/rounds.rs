@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use retrial_env::Instant;
-use retrial_history::{NodeName, ProgramEvent, TrialEvent};
+use retrial_history::{EventId, NodeName, ProgramEvent, TrialEvent};
 use retrial_machines::{Order, Status};
 use retrial_plan::EventName::{self, CaughtUp, GaveUp, Quiescent};
 use retrial_plan::{GIVES_UP_WITHIN, ServiceCall};
@@ -39,8 +39,8 @@ struct Rounds {
     disturbed: Instant,
     /// Whether the groups commit all that they have read; `None` until they have read something.
     commits: Option<bool>,
-    /// True if the last milestone was reached only by the idle timeout.
-    has_timed_out: bool,
+    /// The last milestone, if the idle timeout has passed before it while a member held uncommitted work.
+    held_at: Option<EventId>,
 }
 
 impl Driver<'_> {
@@ -59,11 +59,14 @@ impl Driver<'_> {
                 Next::Wait => {}
                 Next::Record(name) => {
                     rounds.disturbed = now;
-                    rounds.has_timed_out = self.progress.has_timed_out(now);
-                    if rounds.has_timed_out {
+                    let has_timed_out = self.progress.has_timed_out(now);
+                    if has_timed_out {
                         self.progress.on_healed(now);
                     }
-                    self.record(TrialEvent::Milestone { name });
+                    let is_held = has_timed_out && !self.progress.has_committed(&self.machines);
+                    let milestone = TrialEvent::Milestone { name };
+                    let milestone = self.machines.record(&self.trial, None, milestone);
+                    rounds.held_at = is_held.then_some(milestone);
                 }
                 Next::End => return Ok(Some(PhaseEnd::Quiescent)),
             }
@@ -91,15 +94,14 @@ impl Driver<'_> {
         let awaits_removal =
             self.host.awaits_removal() && (self.is_done() || progress.has_committed(machines));
         let awaits_input = nemesis.awaited_since(CaughtUp).is_some() && !awaits_removal;
-        let is_overdue = || self.host.has_overdue_output();
+        let is_overdue = || self.host.first_overdue().is_some();
         let is_silent =
             progress.silence(now) >= PATIENCE.min(self.plan.idle_timeout().mul_f64(0.9));
-        // Work that is still uncommitted after the fresh input has had its idle timeout before that.
-        let has_timed_out = progress.has_timed_out(now)
-            || (rounds.has_timed_out
-                && is_silent
-                && !progress.has_committed(machines)
-                && is_overdue());
+        // Work that was held at the last milestone has had its idle timeout. Only the fresh input gets another.
+        let is_still_held =
+            |milestone| self.host.first_overdue().is_some_and(|input| input < milestone);
+        let has_timed_out =
+            progress.has_timed_out(now) || (is_silent && rounds.held_at.is_some_and(is_still_held));
         // Fresh input tells a loss from a hang, and from work that the program resumes only with its next record.
         // A crash loop needs no such test.
         let may_resume = || {
