@@ -309,24 +309,40 @@ fn no_later_record_removes_a_leftover_lock_or_relays_a_forgotten_row() {
     }
 }
 
-#[test]
-#[ignore = "needs Python"]
-fn an_outage_meets_each_step_of_a_story_as_the_last_record() {
-    let steps = ["opened", "packed", "shipped", "closed"]
-        .map(|state| SAMPLE.replace(r#""amount": 25"#, &format!(r#""state": "{state}""#)));
-    let project = Project::new(&[("main.py", PROGRAM), ("records.jsonl", &steps.join("\n"))]);
-    let flags = "--env=MODE=parks_last_step --records=records.jsonl --pairs=0 --only=unavailable";
-    let mut flags = Vec::from_iter(flags.split(' '));
-    assert_has(&project.check(0, &flags), &["✓ billing does not stall"]);
-    flags.push("--env=BUG=yes");
-    assert_has(&project.check(1, &flags), &["delays of POST", "? billing does not stall"]);
+/// Like [`check`], with a story of these states of one order.
+#[track_caller]
+fn check_story(mode: &str, states: &[&str], code: i32, flags: &str) -> String {
+    let sample = |state| SAMPLE.replace(r#""amount": 25"#, &format!(r#""state": "{state}""#));
+    let records = Vec::from_iter(states.iter().map(sample)).join("\n");
+    let flags = format!("--env=MODE={mode} --records=records.jsonl --pairs=0 {flags}");
+    Project::new(&[("main.py", PROGRAM), ("records.jsonl", &records)])
+        .check(code, &Vec::from_iter(flags.split(' ')))
 }
 
 #[test]
 #[ignore = "needs Python"]
-fn fresh_input_gives_uncommitted_work_no_second_idle_timeout() {
+fn an_outage_meets_each_step_of_a_story_as_the_last_record() {
+    let states = ["opened", "packed", "shipped", "closed"];
+    let report = check_story("parks_last_step", &states, 0, "--only=unavailable");
+    assert_has(&report, &["✓ billing does not stall"]);
+    let report = check_story("parks_last_step", &states, 1, "--only=unavailable --env=BUG=yes");
+    assert_has(&report, &["delays of POST", "? billing does not stall"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_later_record_overtakes_the_retry_of_each_write() {
+    let states = ["packed", "shipped", "delivered"];
+    let report = check_story("tracks_twice", &states, 1, "--only=error --fail-fast");
+    assert_has(&report, &["writes a wrong value"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn only_the_fresh_input_gets_a_second_idle_timeout() {
     check("backs_off", 0, "--only=error --env=PAUSE=240");
     assert_has(&check("backs_off", 1, "--only=error --env=PAUSE=540"), &["✗ billing stalls"]);
+    assert_has(&check("batches_slowly", 1, "--only=error"), &["FAIL 1 question to answer"]);
 }
 
 #[test]

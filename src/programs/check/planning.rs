@@ -130,7 +130,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         rounds.extend(alone);
     }
     rounds.extend(interleaved(stage, &rounds));
-    rounds.extend(within_stories(stage, points));
+    rounds.extend(within_samples(stage, points));
     // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
     let is_fruitful = |round: &Round| {
         matches!(round.fault(), Some(Fault::Error | Fault::Unavailable | Fault::Refuse))
@@ -139,23 +139,29 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     rounds
 }
 
-/// Returns rounds that inject a fault in the middle of a story: an error for each kind of write, which a later record may
-/// overtake, SIGKILL after a commit, and a pause after each kind of read. A burst brings a whole story in one poll, so the
-/// records come one by one.
-fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
-    if !stage.has_stories() {
+/// Returns rounds that inject a fault in the middle of the samples: an error for each write, which a later record may
+/// overtake. A story also gets SIGKILL after a commit, and a pause after each kind of read. A burst brings a whole story in one
+/// poll, so the records come one by one.
+fn within_samples(stage: &Stage, points: &[Point]) -> Vec<Round> {
+    let has_stories = stage.has_stories();
+    if !(has_stories || (stage.plan.run.paced && stage.cycle() > 1)) {
         return Vec::new();
     }
     let mut errors = injections(stage, Fault::Error, points);
     errors.retain(|error| error.point.is_write);
     let mut kills = injections(stage, Fault::Kill, points);
-    kills.retain(|kill| kill.point.fits(Aim::Commit));
+    kills.retain(|kill| has_stories && kill.point.fits(Aim::Commit));
     let mut pauses = injections(stage, Fault::Pause, points);
-    pauses.retain(|pause| pause.point.fits(Aim::Read) && has_state(stage));
+    pauses.retain(|pause| has_stories && pause.point.fits(Aim::Read) && has_state(stage));
+    let steps = if has_stories { stage.pass.clamp(3, 4) - 1 } else { 0 };
     let rounds = errors.into_iter().chain(kills).chain(pauses).flat_map(|fault| {
-        // The usual round has the first read.
-        let first = 1 + u64::from(fault.fault == Fault::Pause);
-        (first..stage.pass.clamp(3, 4)).map(move |count| Round {
+        let counts = match fault.fault {
+            Fault::Error => 1..=occurrences(stage, &fault.point).clamp(steps, MAX_OCCURRENCES),
+            // The usual round has the first read.
+            Fault::Pause => 2..=steps,
+            _ => 1..=steps,
+        };
+        counts.map(move |count| Round {
             faults: vec![Injection { count, ..fault.clone() }],
             load: Load::Trickle,
         })
@@ -196,9 +202,7 @@ pub(crate) fn occurrences(stage: &Stage, point: &Point) -> u64 {
     // A point is counted in a burst without faults, which has every sample.
     let reference = WITHOUT_FAULTS.map(|load| Round { faults: Vec::new(), load });
     let cycles = sizes(stage, &reference)[reference.len()] / stage.cycle();
-    let most = point.times.div_ceil(cycles.max(1));
-    // Any other point may be that of a poll, which a timer repeats without end.
-    if point.is_write || point.fits(Aim::Send) { most } else { most.min(stage.cycle()) }
+    point.times.div_ceil(cycles.max(1))
 }
 
 /// Returns the round that follows one whose input ends at its fault. If the fault has fired, it moves on to the next occurrence of its

@@ -250,11 +250,12 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         tried
     }
 
-    /// Repeats each round that has ended at its fault for the further occurrences of its point, until one fails.
+    /// Repeats each round that has ended at its fault for the further occurrences of its point, until one does not pass.
     fn later_occurrences(&mut self, singles: &[Tried]) -> Vec<Tried> {
         let (stage, accepted) = (Arc::clone(&self.stage), &self.options.accepted);
         let next = |tried: &Tried| {
-            at_next_occurrence(&stage, tried).filter(|_| !has_new_failure(tried, accepted))
+            let has_passed = !has_new_failure(tried, accepted) && !tried.has_delay();
+            at_next_occurrence(&stage, tried).filter(|_| has_passed)
         };
         let mut rounds =
             Vec::from_iter(singles.iter().filter(|tried| tried.has_fired).filter_map(next));
