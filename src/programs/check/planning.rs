@@ -30,7 +30,7 @@ const SECOND: [Fault; 9] = {
         LeaderIsolated,
     ]
 };
-/// The most occurrences of a point at which a fault gets a round that ends there.
+/// The most occurrences of a point that get rounds of their own.
 pub(crate) const MAX_OCCURRENCES: u64 = 6;
 /// How much likelier a round is to be varied if it has led to new behaviour.
 const NOVELTY: u32 = 8;
@@ -197,7 +197,7 @@ fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
     rounds.collect()
 }
 
-/// Returns how often a point occurs at most before the samples begin again. Each occurrence may have error handling of its own.
+/// Returns how often a point occurs in one pass over the samples, rounded up. Each occurrence may have error handling of its own.
 pub(crate) fn occurrences(stage: &Stage, point: &Point) -> u64 {
     // A point is counted in a burst without faults, which has every sample.
     let reference = WITHOUT_FAULTS.map(|load| Round { faults: Vec::new(), load });
