@@ -97,6 +97,10 @@ pub(crate) fn topic_of(class: &str) -> &str {
     class.split_once(' ').map_or(class, |(topic, _)| topic)
 }
 
+/// The time within which a write is an immediate consequence of a record. If a timer of an earlier record hits that time, it misses
+/// it in the second run, whose records are 300 ms further apart.
+const PROMPT: Duration = Duration::from_millis(250);
+
 /// The most records of a key whose state is compared only after the last of them.
 const MAX_STORY: usize = 8;
 
@@ -449,6 +453,22 @@ impl SerialRun {
     pub(crate) fn excess_delay(&self, output: &Observed<'_>) -> Option<Duration> {
         Some(Duration::from_nanos(output.write.at.saturating_sub(self.received[output.work])))
             .filter(|delay| *delay > self.awaited)
+    }
+
+    /// True if an earlier part of a story may have caused a write to a destination. The parts share their id, so the record in hand
+    /// owns the write. That is doubtful if it comes after a pause, as from a timer.
+    pub(crate) fn has_late_write(&self, name: &str) -> bool {
+        let own = |work: InputIndex| self.ledger.inputs[work].slots().values();
+        let is_later_part = |work: InputIndex| {
+            let mut ids = own(work).filter(|word| is_unmistakable(word));
+            work > 0 && ids.any(|id| own(work - 1).any(|earlier| earlier == id))
+        };
+        self.ledger.writes_to(name).any(|write| {
+            let delay = |work: InputIndex| write.at.saturating_sub(self.received[work]);
+            let is_late = |work| Duration::from_nanos(delay(work)) > PROMPT && is_later_part(work);
+            write.during.is_some_and(is_late)
+                && self.ledger.named_in(&write.output.content).is_empty()
+        })
     }
 
     /// Returns why the writes to a destination cannot be compared, if one of them cannot be read.

@@ -89,7 +89,7 @@ pub struct Proposal {
     /// Why the runs are no basis for a verdict, with the remedy. They may show nothing but the rejection of their input, or may
     /// have lost an aborted send.
     pub rejection: Option<String>,
-    /// The outputs on which slower runs may agree.
+    /// The outputs for which the pace of the runs may matter.
     pub inconclusive: Vec<Inconclusive>,
 }
 
@@ -106,12 +106,21 @@ impl Proposal {
     }
 }
 
-/// An output for which the runs give no entry.
+/// An output about which slower runs may say something else. If they say the same, the pace does not matter.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Inconclusive {
     output: String,
-    /// True if they disagree about whether it exists.
-    is_disagreement: bool,
+    doubt: Doubt,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Doubt {
+    /// The runs disagree about whether it exists.
+    Disagreement,
+    /// They give no entry for another reason.
+    Irregular,
+    /// It is written late in a story, and each record of only these samples seems to cause it.
+    Late { samples: BTreeSet<String> },
 }
 
 /// Proposes the contract of a group or a caller.
@@ -225,7 +234,7 @@ fn propose_split(
         }
         add_level(&mut contract, output, hint, is_printed, runs);
     }
-    let (mut disagreements, mut inconclusive) = (Vec::new(), Vec::new());
+    let (mut disagreements, mut inconclusive) = (Vec::new(), late_outputs(&contract, &runs[0]));
     for (output, obstacle, hint, may_be_state) in obstacles {
         if may_be_state && state.is_judged_indirectly(output, &contract) {
             state.add(&mut contract, output);
@@ -234,7 +243,8 @@ fn propose_split(
         // The spec says why an unreadable output is not judged.
         let Some(obstacle) = obstacle else { continue };
         let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
-        let own = Inconclusive { output: output.to_string(), is_disagreement };
+        let doubt = if is_disagreement { Doubt::Disagreement } else { Doubt::Irregular };
+        let own = Inconclusive { output: output.to_string(), doubt };
         let is_final = matches!(obstacle, Obstacle::NotGenerated | Obstacle::Snapshots);
         inconclusive.extend((hint.is_none() && !is_final).then_some(own));
         match obstacle {
@@ -254,6 +264,22 @@ fn propose_split(
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
+}
+
+/// Returns the required outputs that the run may have attributed to a later part of their story.
+fn late_outputs(contract: &ContractPlan, run: &SerialRun) -> Vec<Inconclusive> {
+    let required = run.destinations().into_iter().filter(|output| {
+        contract.level_of(output).is_some() && !contract.merged.contains_key(&***output)
+    });
+    let late = required.filter_map(|output| {
+        let causes = contract.causes.iter().filter(|cause| *cause.output == **output);
+        let regular = causes.filter(|cause| cause.times != Some(0));
+        let samples = BTreeSet::from_iter(regular.filter_map(|cause| cause.sample.clone()));
+        let has_other = run.samples.iter().any(|sample| !samples.contains(sample));
+        (has_other && run.has_late_write(output))
+            .then(|| Inconclusive { output: output.to_string(), doubt: Doubt::Late { samples } })
+    });
+    late.collect()
 }
 
 /// Writes down what no trial compares. A topic that a program reads, and that gets no record without a fault, may be for retries.

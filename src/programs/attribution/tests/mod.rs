@@ -324,6 +324,28 @@ const CHARGE: Program =
     |i, now| format!("POST value.id=order-{i} value.state=paid value.at={now}000");
 
 #[test]
+fn a_late_output_of_a_story_needs_slower_runs() {
+    let mut plan = Plan::clone(&plan(""));
+    plan.producers["shop"].samples = vec![retrial_plan::TextTemplate("{id}".into()); 2];
+    let needs_slower_runs = |first: &str, second: &str| {
+        let story = |first_record: u64| {
+            let (id, next) = (format!("value.story=story-{first_record}"), first_record + 1);
+            let [first, second] = [first, second].map(|steps| steps.replace("ID", &id));
+            format!("{first_record} varied {id}; {first}; {next} varied {id}; {second};")
+        };
+        let run = |order: [u64; 2]| {
+            let history = history(&plan, &order.map(story).concat());
+            SerialRun::of(&Recording::of(&history, &plan, |_| None), &plan, "billing")
+        };
+        let proposal = propose_with(&plan, &mut [run([0, 2]), run([2, 0])], || run([0, 2]));
+        !proposal.inconclusive.is_empty()
+    };
+    assert!(needs_slower_runs("", "wait 1; POST ID"));
+    assert!(!needs_slower_runs("", "POST ID"));
+    assert!(!needs_slower_runs("wait 1; POST ID", "wait 1; POST ID"));
+}
+
+#[test]
 fn an_id_is_matched_whole_and_only_while_one_input_has_it() {
     let mut ids = Ids::default();
     for (id, work) in
