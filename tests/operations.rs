@@ -331,6 +331,24 @@ fn an_outage_meets_each_step_of_a_story_as_the_last_record() {
 
 #[test]
 #[ignore = "needs Python"]
+fn an_error_meets_each_call_of_a_batch_after_the_last_record() {
+    assert_has(&check("batches_in_steps", 0, "--only=error"), &["✓ billing does not stall"]);
+    assert_has(&check("batches_in_steps", 1, "--only=error --env=BUG=yes"), &["delays of POST"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_error_meets_the_record_of_each_topic_as_the_last() {
+    let refund = r#"{"topic": "refunds", "key": "REF-77120", "payload": {"id": "REF-77120"}}"#;
+    let project =
+        Project::new(&[("main.py", PROGRAM), ("records.jsonl", &[SAMPLE, refund].join("\n"))]);
+    let flags =
+        "--env=MODE=parks_first_topic --env=BUG=yes --records=records.jsonl --pairs=0 --only=error";
+    assert_has(&project.check(1, &Vec::from_iter(flags.split(' '))), &["delays of POST"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_later_record_overtakes_the_retry_of_each_write() {
     let states = ["packed", "shipped", "delivered"];
     let report = check_story("tracks_twice", &states, 1, "--only=error --fail-fast");

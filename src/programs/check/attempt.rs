@@ -1,6 +1,6 @@
 //! Runs a trial, and divides its results among its rounds.
 
-use std::{cell::OnceCell, ops::Range, sync::Arc, time::Duration};
+use std::{cell::OnceCell, sync::Arc, time::Duration};
 
 use retrial_history::{
     EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, Standing, TrialEvent,
@@ -17,7 +17,7 @@ use crate::claims::{Judgement, Origin, Symptom, deviation};
 use crate::faults::{Injection, step, when};
 use crate::outputs::{Remarks, is_surprising, remarks};
 use crate::points::{Point, activities, points, successions};
-use crate::rounds::{END, Round, fault_id, plan_of, round_id};
+use crate::rounds::{END, Round, fault_id, fresh_id, last_id, plan_of, round_id};
 use crate::space::{Fault, Load};
 use crate::stage::Stage;
 use crate::verdicts::RoundVerdicts;
@@ -69,7 +69,7 @@ pub(crate) struct Tried {
     pub remarks: Remarks,
     /// True if a program has written something that its contract does not provide for.
     pub is_surprising: bool,
-    /// The kinds of action after its first fault.
+    /// The kinds of action after its first fault. If it has none and ends with a sample, those from then until the fresh input.
     pub points: Vec<Point>,
     pub successions: SortedSet<[ActKind; 2]>,
     /// The groups that committed past unfinished work.
@@ -266,8 +266,11 @@ impl Attempt {
             let is_last = index + 1 == starts.len();
             let rounds = if has_begun { self.rounds[..=index].to_vec() } else { vec![Round { faults: Vec::new(), load: Load::Trickle }] };
             let attempt = Attempt { rounds, stage: Arc::clone(&self.stage), seed: self.seed, wait: self.wait };
-            let span = fired(&fault_id(index + 1, 0)).unwrap_or(starts[index])..*starts.get(index + 1).unwrap_or(&healed);
-            let Range { start, end } = span;
+            let end = *starts.get(index + 1).unwrap_or(&healed);
+            let (start, end) = match (fired(&fault_id(index + 1, 0)), fired(&last_id(index + 1))) {
+                (None, Some(last)) => (last, fired(&fresh_id(index + 1)).unwrap_or(end)),
+                (fault, _) => (fault.unwrap_or(starts[index]), end),
+            };
             let own = &actions[actions.partition_point(|it| it.event < start)..actions.partition_point(|it| it.event < end)];
             let is_own = |it: &Violation| round_of(it) == index;
             let tolerated = attempt.tolerated();

@@ -1,10 +1,9 @@
 //! Counts what a check has tried against the space, and says what it has not.
 
 use retrial_harness::report::{self, Share};
-use retrial_types::{SortedMap, SortedSet};
+use retrial_types::SortedMap;
 
 use crate::options::Options;
-use crate::planning::{MAX_OCCURRENCES, occurrences};
 use crate::rounds::Round;
 use crate::space::Fault;
 use crate::stage::Stage;
@@ -52,17 +51,6 @@ impl Coverage {
                 "duplicate and rejected records (later outputs of their key are not known)".into(),
             );
         }
-    }
-
-    /// Notes the points that the samples reach more often than the search follows them.
-    pub fn add_points(&mut self, stage: &Stage, singles: &[Round]) {
-        let ending = singles.iter().filter(|round| round.ends_at_fault());
-        let points = ending.map(|round| &round.faults[0].point);
-        let frequent = points.filter(|point| occurrences(stage, point) > MAX_OCCURRENCES);
-        let gaps = frequent.map(|point| {
-            format!("faults at more than {MAX_OCCURRENCES} occurrences of a point ({point})")
-        });
-        self.gaps.extend(SortedSet::from_iter(gaps));
     }
 
     pub fn singles(&self) -> Share {

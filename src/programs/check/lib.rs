@@ -14,6 +14,7 @@
 //! | `contracts`, `questions` | gets the contracts, and collects what their owner has to decide |
 //! | `stage`, `reference`, `points` | the plan without faults, its trial, and the kinds of action in it |
 //! | `planning`, `rounds` | generates rounds, and packs them into trials |
+//! | `occurrences` | counts how often each sample reaches each point, and aims a fault at each time |
 //! | `attempt`, `verdicts`, `search` | runs one trial, and assigns its verdicts to its rounds; runs all of them |
 //! | `ledger` | keeps the result of every round |
 //! | `blame`, `reduce` | the faults behind a finding; makes its trial minimal, and measures its failure rate |
@@ -35,6 +36,7 @@ mod ledger;
 pub mod locate;
 mod matrix;
 mod merge;
+mod occurrences;
 mod options;
 mod outcome;
 mod outputs;

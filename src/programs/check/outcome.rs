@@ -255,7 +255,6 @@ impl Outcome {
             .filter_map(Round::fault)
             .for_each(|it| coverage.faults.entry(it).or_default().planned += 1);
         coverage.add_input(stage, *unpaced);
-        coverage.add_points(stage, singles);
         let contracts = stage.setup.contracts.iter();
         let silent = silent.iter().map(|name| (String::new(), name.clone()));
         Outcome {

@@ -11,7 +11,7 @@ use crate::attempt::{Attempt, Tried};
 use crate::faults::Injection;
 use crate::options::Options;
 use crate::points::{Point, select};
-use crate::rounds::{Round, Setting, WITHOUT_FAULTS, sizes};
+use crate::rounds::{Round, Setting};
 use crate::space::{Aim, Fault, Length, Load};
 use crate::stage::Stage;
 
@@ -30,8 +30,6 @@ const SECOND: [Fault; 9] = {
         LeaderIsolated,
     ]
 };
-/// The most occurrences of a point that get rounds of their own.
-pub(crate) const MAX_OCCURRENCES: u64 = 6;
 /// How much likelier a round is to be varied if it has led to new behaviour.
 const NOVELTY: u32 = 8;
 /// The most rounds that are kept to be varied.
@@ -105,32 +103,9 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         Round { faults: vec![it], load }
     });
     let mut rounds: Vec<_> = rounds.collect();
-    // Within a burst, a later record may overwrite what a fault has lost, remove what that has left, or resume the failed work.
-    let has_entries = stage.setup.contracts.values().any(|contract| contract.has_pending_entries)
-        || has_state(stage);
-    if stage.plan.run.paced {
-        let repeated = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
-            use Fault::*;
-            match it.fault {
-                // Only what is stored outlasts a restart.
-                Kill | Terminate | PowerLoss | LeaderIsolated => has_entries,
-                Unavailable | Refuse | Offline if it.length.is_long() => true,
-                _ if it.length.is_long() => false,
-                Error | Reset | BulkItem | RejectRecords | Offline => true,
-                Unavailable | Refuse | Throttle | Hang => it.point.peer.is_some(),
-                _ => false,
-            }
-        });
-        let alone: Vec<_> = repeated
-            .map(|it| Round {
-                faults: vec![Injection { count: 1, ..it.clone() }],
-                load: Load::First(1),
-            })
-            .collect();
-        rounds.extend(alone);
-    }
+    rounds.extend(at_last_record(stage, &rounds));
     rounds.extend(interleaved(stage, &rounds));
-    rounds.extend(within_samples(stage, points));
+    rounds.extend(within_stories(stage, points));
     // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
     let is_fruitful = |round: &Round| {
         matches!(round.fault(), Some(Fault::Error | Fault::Unavailable | Fault::Refuse))
@@ -139,31 +114,57 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     rounds
 }
 
-/// Returns rounds that inject a fault in the middle of the samples: an error for each write, which a later record may
-/// overtake. A story also gets SIGKILL after a commit, and a pause after each kind of read. A burst brings a whole story in one
-/// poll, so the records come one by one.
-fn within_samples(stage: &Stage, points: &[Point]) -> Vec<Round> {
-    let has_stories = stage.has_stories();
-    if !(has_stories || (stage.plan.run.paced && stage.cycle() > 1)) {
+/// Returns those of these rounds once more in which a later record may overwrite what the fault has lost, remove what that has left, or
+/// resume the failed work. The fault then meets the last record.
+fn at_last_record(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
+    let has_entries = stage.setup.contracts.values().any(|contract| contract.has_pending_entries)
+        || has_state(stage);
+    let repeated = rounds.iter().map(|round| &round.faults[0]).filter(|injection| {
+        use Fault::*;
+        match injection.fault {
+            // Only what is stored outlasts a restart.
+            Kill | Terminate | PowerLoss | LeaderIsolated => has_entries,
+            Unavailable | Refuse | Offline if injection.length.is_long() => true,
+            _ if injection.length.is_long() => false,
+            Error | Reset | BulkItem | RejectRecords | Offline => true,
+            Unavailable | Refuse | Throttle | Hang => injection.point.peer.is_some(),
+            _ => false,
+        }
+    });
+    match stage.samples().last() {
+        // The last sample completes each story, so none has to wait for a fault that does not fire.
+        Some(&last) if stage.plan.run.paced => {
+            repeated.map(|fault| Round::of(fault, 1, Load::Until(last))).collect()
+        }
+        // Each needs a trial of its own, so only writes get one.
+        _ if stage.plan.has_programs() => {
+            let writes =
+                repeated.filter(|fault| fault.point.is_write || fault.point.fits(Aim::Send));
+            let last = writes.filter_map(|fault| {
+                let count = fault.point.times - u64::from(fault.fault.is_late());
+                (count > fault.count).then(|| Round::of(fault, count, Load::Trickle))
+            });
+            last.collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns rounds that inject a fault in the middle of a story: SIGKILL after a commit, and a pause after each kind of read. A
+/// burst brings a whole story in one poll, so the records come one by one.
+fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
+    if !stage.has_stories() {
         return Vec::new();
     }
-    let mut errors = injections(stage, Fault::Error, points);
-    errors.retain(|error| error.point.is_write);
-    let mut kills = injections(stage, Fault::Kill, points);
-    kills.retain(|kill| has_stories && kill.point.fits(Aim::Commit));
-    let mut pauses = injections(stage, Fault::Pause, points);
-    pauses.retain(|pause| has_stories && pause.point.fits(Aim::Read) && has_state(stage));
-    let steps = if has_stories { stage.pass.clamp(3, 4) - 1 } else { 0 };
-    let rounds = errors.into_iter().chain(kills).chain(pauses).flat_map(|fault| {
-        let counts = match fault.fault {
-            Fault::Error => 1..=occurrences(stage, &fault.point).clamp(steps, MAX_OCCURRENCES),
-            // The usual round has the first read.
-            Fault::Pause => 2..=steps,
-            _ => 1..=steps,
-        };
-        counts.map(move |count| Round {
-            faults: vec![Injection { count, ..fault.clone() }],
-            load: Load::Trickle,
+    let steps = stage.pass.clamp(3, 4) - 1;
+    // The usual round has the first read.
+    let all = [(Fault::Kill, Aim::Commit, 1), (Fault::Pause, Aim::Read, 2)];
+    let rounds = all.into_iter().flat_map(|(fault, aim, first)| {
+        let aimed = injections(stage, fault, points).into_iter();
+        let aimed =
+            aimed.filter(move |own| own.point.fits(aim) && (aim != Aim::Read || has_state(stage)));
+        aimed.flat_map(move |own| {
+            (first..=steps).map(move |count| Round::of(&own, count, Load::Trickle))
         })
     });
     rounds.collect()
@@ -192,31 +193,9 @@ fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
             // One story gets past the fault first.
             _ => 2,
         };
-        Round { faults: vec![Injection { count, ..fault.clone() }], load: Load::Interleaved }
+        Round::of(fault, count, Load::Interleaved)
     });
     rounds.collect()
-}
-
-/// Returns how often a point occurs in one pass over the samples, rounded up. Each occurrence may have error handling of its own.
-pub(crate) fn occurrences(stage: &Stage, point: &Point) -> u64 {
-    // A point is counted in a burst without faults, which has every sample.
-    let reference = WITHOUT_FAULTS.map(|load| Round { faults: Vec::new(), load });
-    let cycles = sizes(stage, &reference)[reference.len()] / stage.cycle();
-    point.times.div_ceil(cycles.max(1))
-}
-
-/// Returns the round that follows one whose input ends at its fault. If the fault has fired, it moves on to the next occurrence of its
-/// point. If not, the input gets the next sample. So the last record of a round is the first that can meet its fault.
-pub(crate) fn at_next_occurrence(stage: &Stage, tried: &Tried) -> Option<Round> {
-    let mut round = tried.round().clone();
-    let (Load::First(records), [Injection { point, count, .. }]) =
-        (&mut round.load, &mut round.faults[..])
-    else {
-        return None;
-    };
-    *(if tried.has_fired { &mut *count } else { &mut *records }) += 1;
-    let is_left = *count <= occurrences(stage, point).min(MAX_OCCURRENCES);
-    (is_left && *records <= stage.cycle()).then_some(round)
 }
 
 /// Returns the rounds in which one member alone has sent or written what no trial without faults does, such as a dead letter.
@@ -258,10 +237,10 @@ fn is_first_of_pair(round: &Round) -> bool {
         && round.setting() == Setting::Regular
 }
 
-fn seconds(stage: &Stage, point: &Point, options: &Options) -> Vec<Injection> {
+fn seconds(stage: &Stage, first: &Round, point: &Point, options: &Options) -> Vec<Injection> {
     let all = SECOND
         .into_iter()
-        .filter(|it| options.allows(*it))
+        .filter(|it| options.allows(*it) && !(it.is_late() && first.ends_at_fault()))
         .filter_map(|it| injections(stage, it, std::slice::from_ref(point)).into_iter().next());
     all.map(|it| Injection { count: 1, ..it }).collect()
 }
@@ -294,7 +273,7 @@ pub(crate) fn pairs(
         for point in tried.points.iter().filter(|it| seen.insert(&it.kind)) {
             // The program's own error handling is less tested than that of its client library.
             let (stride, most) = if point.fits(Aim::Recovery) { (3, 2) } else { (1, SECOND.len()) };
-            let all = (1..=most).zip(seconds(stage, point, options));
+            let all = (1..=most).zip(seconds(stage, tried.round(), point, options));
             ranked.extend(
                 all.map(|(rank, second)| (rank * stride, followed_by(tried.round(), second))),
             );
@@ -304,7 +283,7 @@ pub(crate) fn pairs(
     for tried in firsts.iter().filter(|tried| tried.round().fault() == Some(Fault::RejectRecords)) {
         let new =
             tried.points.iter().filter(|point| known.iter().all(|old| old.kind != point.kind));
-        let all = new.flat_map(|point| seconds(stage, point, options));
+        let all = new.flat_map(|point| seconds(stage, tried.round(), point, options));
         for second in all.filter(|second| second.fault == Fault::RejectRecords) {
             let is_planned = ranked.iter().any(|(_, pair)| {
                 pair.fault() == Some(Fault::RejectRecords)
@@ -380,17 +359,21 @@ impl Corpus {
     pub fn vary(&mut self, stage: &Stage, options: &Options) -> Option<Round> {
         let rng = &mut self.rng;
         let (mut round, points, _) = self.rounds.choose_weighted(rng, |it| it.2).ok()?.clone();
-        if round.setting() == Setting::Regular {
+        if round.setting() == Setting::Regular && !round.ends_at_fault() {
             round.load = *[Load::Burst, Load::Trickle, Load::Steady].choose(rng)?;
         }
         if is_first_of_pair(&round)
             && rng.random_bool(0.6)
             && let Some(point) = points.choose(rng)
         {
-            round.faults.extend(seconds(stage, point, options).choose(rng).cloned());
+            let second = seconds(stage, &round, point, options).choose(rng).cloned();
+            round.faults.extend(second);
         }
+        let ends_at_fault = round.ends_at_fault();
         for fault in round.faults.iter_mut().filter(|it| it.fault != Fault::FirstKill) {
-            let most = if stage.plan.run.paced {
+            let most = if ends_at_fault {
+                fault.count
+            } else if stage.plan.run.paced {
                 fault.point.times.div_ceil(2).min(stage.burst())
             } else {
                 fault.point.times

@@ -3,14 +3,14 @@
 //! A *round* waits until the trial is quiescent, sends some input, and injects its fault while the programs work on that. Once
 //! the fault is over, it sends fresh input to every partition. The rounds of a trial share the start of its programs.
 
-use std::time::Duration;
+use std::{mem::replace, ops::Range, time::Duration};
 
 use retrial_plan::{
     Action, End, EventName, GIVES_UP_WITHIN, Irregularity, Plan, Span, SpanRange, Step, Trigger,
 };
 
 use crate::faults::{HANDED_OVER, Injection, step, when};
-use crate::space::{Dimension, Fault, Length, Load, condition};
+use crate::space::{Dimension, Fault, Length, Load, Sample, condition};
 use crate::stage::{MAX_LOAD, Members, RECORDS, Stage, capacity};
 
 /// The restart delay of a program that may be in a crash loop. A shorter one would only cost more starts.
@@ -23,6 +23,10 @@ const STRAGGLERS: u64 = 2;
 const LAG: Span = Span::from_millis(5_000);
 /// The time between the records of an interleaved story. It outlasts the usual interval of auto-commit, and a restart.
 const STORY_GAP: Span = Span::from_millis(13_000);
+/// The time that a late fault needs to take effect.
+const TAKES_EFFECT: Span = Span::from_millis(1_000);
+/// How long a round without faults observes its last record at least. It outlasts the usual interval of auto-commit.
+const OBSERVED: Span = Span::from_millis(7_000);
 /// The most rounds of many minutes in a trial, so that several threads can share them.
 const MAX_LONG: usize = 3;
 /// The rounds of one job if each needs a trial of its own.
@@ -51,6 +55,11 @@ pub(crate) enum Setting {
 }
 
 impl Round {
+    /// Returns a round with one fault, at this occurrence of its point.
+    pub fn of(fault: &Injection, count: u64, load: Load) -> Round {
+        Round { faults: vec![Injection { count, ..fault.clone() }], load }
+    }
+
     pub fn fault(&self) -> Option<Fault> {
         self.faults.first().map(|it| it.fault)
     }
@@ -82,20 +91,7 @@ impl Round {
 
     /// True if its input ends with the record that meets its fault.
     pub fn ends_at_fault(&self) -> bool {
-        matches!(self.load, Load::First(_))
-    }
-
-    /// Returns the round to try if its point did not occur. A later sample may reach that. A point that is rare or depends on a timer
-    /// gets a longer load.
-    pub fn retried(&self, stage: &Stage) -> Round {
-        let mut again = self.clone();
-        match self.load {
-            Load::First(records) if records < stage.cycle() => {
-                again.load = Load::First(records + 1)
-            }
-            _ => (again.load, again.faults[0].count) = (Load::Steady, 1),
-        }
-        again
+        matches!(self.load, Load::Until(_))
     }
 
     pub fn setting(&self) -> Setting {
@@ -176,7 +172,7 @@ impl Round {
             )
     }
 
-    /// Returns the records of each source, and the longest interval between them in milliseconds.
+    /// Returns the most records of each source, and the longest interval between them in milliseconds.
     fn input(&self, stage: &Stage) -> Vec<(u64, u64)> {
         match self.load {
             // It could be deleted too. The fresh input follows anyway.
@@ -188,7 +184,7 @@ impl Round {
             Load::Burst => vec![(stage.burst(), 0), (STRAGGLERS, 1_000)],
             Load::Trickle => vec![(stage.burst(), 500)],
             Load::Steady => vec![(MAX_LOAD, 300)],
-            Load::First(records) => vec![(records, if records > 1 { 1_000 } else { 0 })],
+            Load::Until(last) => vec![(stage.samples_of(last.source), 100)],
             Load::Interleaved => vec![(stage.burst() + STRAGGLERS, 0)],
             Load::Whole => vec![(RECORDS - 2 * stage.probe - stage.closing(), 0)],
         }
@@ -198,19 +194,16 @@ impl Round {
     fn late_input(&self, stage: &Stage) -> Vec<(usize, Span, (u64, u64))> {
         use Fault::*;
         let mut all = Vec::new();
-        for (index, Injection { fault, length, .. }) in self.faults.iter().enumerate() {
-            // These take effect only after the send at which they fire, which may be the round's only one.
-            let records = if self.ends_at_fault() { 1 } else { stage.burst() };
-            all.extend(
-                matches!(fault, Offline | RejectRecords)
-                    .then(|| (index, Span::from_millis(1_000), (records, 100))),
-            );
+        let faults = self.faults.iter().enumerate().filter(|_| !self.ends_at_fault());
+        for (index, Injection { fault, length, .. }) in faults {
+            all.extend(fault.is_late().then(|| (index, TAKES_EFFECT, (stage.burst(), 100))));
             // Input that arrives just after an outage can overtake the retries. But it would overwrite a lost value.
             let outage = length
                 .time()
                 .filter(|_| matches!(fault, Unavailable | Refuse | Offline | ClusterOutage));
-            let may_hide = stage.has_totals() || self.ends_at_fault();
-            all.extend(outage.filter(|_| !may_hide).map(|it| (index, it, (stage.probe, 500))));
+            all.extend(
+                outage.filter(|_| !stage.has_totals()).map(|it| (index, it, (stage.probe, 500))),
+            );
         }
         all
     }
@@ -241,30 +234,35 @@ impl Round {
         }
     }
 
-    fn steps(&self, stage: &Stage, number: usize, records: u64, after: Option<&str>) -> Vec<Step> {
-        let round = round_id(number);
-        let mut previous = stage.plan.run.paced.then(|| round.clone());
-        let mut faults = Vec::new();
+    /// Returns the steps of its faults. The point of the first is counted from the step `previous`.
+    fn fault_steps(&self, stage: &Stage, number: usize, mut previous: Option<String>) -> Vec<Step> {
+        let each = self.faults.iter().enumerate().flat_map(|(index, fault)| {
+            let id = fault_id(number, index);
+            let after = previous.replace(id.clone());
+            fault.steps(stage, &id, after.as_deref()).expect("only faults that apply are planned")
+        });
+        each.collect()
+    }
+
+    /// Returns the steps of a round that sends the records with these numbers from each source, and begins at `begins`.
+    fn steps(
+        &self,
+        stage: &Stage,
+        number: usize,
+        records: Range<u64>,
+        begins: Trigger,
+    ) -> Vec<Step> {
+        if let Load::Until(last) = self.load {
+            return self.steps_until(last, stage, number, records, begins);
+        }
+        let (round, records) = (round_id(number), records.end - records.start);
         let middle = (self.load == Load::Interleaved).then(|| {
             let wait = Span(STORY_GAP.0 - Duration::from_secs(1));
-            step(
-                Some(previous.insert(format!("middle-{number}"))),
-                Trigger::After { step: round.clone(), wait },
-                Action::Note,
-            )
+            let trigger = Trigger::After { step: round.clone(), wait };
+            step(Some(&format!("middle-{number}")), trigger, Action::Note)
         });
-        for (index, fault) in self.faults.iter().enumerate() {
-            let id = fault_id(number, index);
-            faults.extend(
-                fault
-                    .steps(stage, &id, previous.as_deref())
-                    .expect("only faults that apply are planned"),
-            );
-            previous = Some(id);
-        }
-        if !stage.plan.run.paced {
-            return faults;
-        }
+        let counted_from = middle.as_ref().map_or(Some(round.clone()), |middle| middle.id.clone());
+        let mut faults = self.fault_steps(stage, number, counted_from);
         for (index, wait, input) in self.late_input(stage) {
             let trigger = Trigger::After { step: fault_id(number, index), wait };
             faults
@@ -279,7 +277,6 @@ impl Round {
         {
             sends.retain(|it| !matches!(it, Action::Send { actor, records: burst, .. } if (actor, burst) == (own, records)));
         }
-        let begins = when(EventName::Quiescent, after);
         let input = match faults.first().map(|it| &it.trigger) {
             _ if middle.is_some() => {
                 for send in &mut sends {
@@ -299,12 +296,50 @@ impl Round {
             }
             _ => together(&round, begins, sends),
         };
-        [
-            input,
-            faults,
-            together(&format!("fresh-{number}"), when(EventName::CaughtUp, Some(&round)), fresh),
-        ]
-        .concat()
+        [input, faults, together(&fresh_id(number), caught_up(&round), fresh)].concat()
+    }
+
+    /// Like [`Self::steps`]. The `last` sample follows once the work of those before it is done, so that the fault meets its own
+    /// calls. The fresh input lets the sources catch up with each other.
+    fn steps_until(
+        &self,
+        last: Sample,
+        stage: &Stage,
+        number: usize,
+        records: Range<u64>,
+        begins: Trigger,
+    ) -> Vec<Step> {
+        let (round, samples) = (round_id(number), stage.samples_of(last.source));
+        let turns = (last.index + samples - records.start % samples) % samples;
+        let (mut earlier, mut fresh) = (Vec::new(), Vec::new());
+        for (index, source) in stage.sources().enumerate() {
+            let before = turns + u64::from(index < last.source);
+            earlier.extend((before > 0).then(|| send(source, (before, 100))));
+            let sent = before + u64::from(index == last.source);
+            fresh.push(send(source, (records.end - records.start - sent, 100)));
+        }
+        let after = |step: &str, wait| Trigger::After { step: step.to_owned(), wait };
+        let (mut steps, mut trigger) = match earlier[..] {
+            [] => (together(&round, begins, vec![Action::Note]), after(&round, Span::default())),
+            _ => (together(&round, begins, earlier), caught_up(&round)),
+        };
+        let id = last_id(number);
+        steps.extend(match self.fault() {
+            None => vec![step(None, after(&id, OBSERVED), Action::Note)],
+            Some(fault) => {
+                let mut faults = self.fault_steps(stage, number, Some(id.clone()));
+                // No later record could meet a late fault, so it is injected at the send before, or else before the record.
+                match &mut faults[0].trigger {
+                    _ if !fault.is_late() => {}
+                    Trigger::On { count: count @ 2.., .. } => *count -= 1,
+                    own => *own = replace(&mut trigger, after(&fault_id(number, 0), TAKES_EFFECT)),
+                }
+                faults
+            }
+        });
+        let source = stage.sources().nth(last.source).expect("a sample has a source");
+        steps.push(step(Some(&id), trigger, send(source, (1, 0))));
+        [steps, together(&fresh_id(number), caught_up(&id), fresh)].concat()
     }
 }
 
@@ -318,18 +353,33 @@ pub(crate) fn fault_id(number: usize, index: usize) -> String {
     format!("{}-{number}", ["fault", "second"][index])
 }
 
+/// Returns the id of the step that sends the last record of a round that ends at its fault.
+pub(crate) fn last_id(number: usize) -> String {
+    format!("last-{number}")
+}
+
+/// Returns the id of the step that sends a round's fresh input.
+pub(crate) fn fresh_id(number: usize) -> String {
+    format!("fresh-{number}")
+}
+
 /// The id of the step that sends the first input.
 pub(crate) const WARM_UP: &str = "warm-up";
 
 /// The id of the step that fires if nothing is left after the last round.
 pub(crate) const END: &str = "end";
 
-fn sends(stage: &Stage, (records, interval): (u64, u64)) -> Vec<Action> {
+fn send(source: &str, (records, interval): (u64, u64)) -> Action {
     let every = Some(SpanRange { max: Span::from_millis(interval), ..SpanRange::default() });
-    stage
-        .sources()
-        .map(|it| Action::Send { actor: it.clone(), records, every, with: None, value: None })
-        .collect()
+    Action::Send { actor: source.to_owned(), records, every, with: None, value: None }
+}
+
+fn sends(stage: &Stage, input: (u64, u64)) -> Vec<Action> {
+    stage.sources().map(|source| send(source, input)).collect()
+}
+
+fn caught_up(after: &str) -> Trigger {
+    when(EventName::CaughtUp, Some(after))
 }
 
 /// Returns the records of each source in a trial: in its warm-up, in each round, and after the last.
@@ -345,15 +395,10 @@ pub(crate) fn sizes(stage: &Stage, rounds: &[Round]) -> Vec<u64> {
         sent += size;
         size
     };
-    // The round with this index begins with a story and, if it counts samples, with the first.
-    let unit = |index: usize| match rounds.get(index) {
-        Some(round) if round.ends_at_fault() => stage.cycle(),
-        _ => stage.pass,
-    };
     let is_cold = rounds.iter().any(|round| round.fault() == Some(Fault::FirstKill));
-    let mut sizes = vec![if is_cold { 0 } else { with_probe(0, unit(0)) }];
-    for (index, round) in rounds.iter().enumerate() {
-        let unit = if round.load == Load::Whole { 1 } else { unit(index + 1) };
+    let mut sizes = vec![if is_cold { 0 } else { with_probe(0, stage.pass) }];
+    for round in rounds {
+        let unit = if round.load == Load::Whole { 1 } else { stage.pass };
         sizes.push(with_probe(round.before_fresh(stage), unit));
     }
     sizes.push(if stage.closing() > 0 { with_probe(0, stage.pass) } else { 0 });
@@ -381,8 +426,13 @@ pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan
         plan.steps.extend(probe(last.insert(WARM_UP.to_owned()), None, sizes[0]));
     }
     for (number, round) in (1..).zip(rounds) {
-        plan.steps.extend(round.steps(stage, number, sizes[number], last.as_deref()));
-        last = plan.run.paced.then(|| format!("fresh-{number}"));
+        if !plan.run.paced {
+            plan.steps.extend(round.fault_steps(stage, number, None));
+            continue;
+        }
+        let first = sizes[..number].iter().sum();
+        let begins = when(EventName::Quiescent, last.replace(fresh_id(number)).as_deref());
+        plan.steps.extend(round.steps(stage, number, first..first + sizes[number], begins));
     }
     if stage.closing() > 0 {
         plan.steps.extend(probe("closing", last.as_deref(), sizes[rounds.len() + 1]));

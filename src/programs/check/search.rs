@@ -16,11 +16,10 @@ use crate::attempt::{Attempt, Tried};
 use crate::contracts::difference_of_full_runs;
 use crate::error::CheckError;
 use crate::ledger::{Batch, Ledger};
+use crate::occurrences::Occurrences;
 use crate::options::Options;
 use crate::outcome::{Finding, Outcome};
-use crate::planning::{
-    Corpus, at_next_occurrence, early_commits, pairs, singles, with_local_state, with_new_writes,
-};
+use crate::planning::{Corpus, early_commits, pairs, singles, with_local_state, with_new_writes};
 use crate::points::Point;
 use crate::reduce::reduce;
 use crate::reference::{Activity, Reference};
@@ -135,7 +134,6 @@ fn search(
     search.has_ended |= options.fails_fast && search.has_failed();
     search.has_ended |= search.advance(0).is_break();
     tried.extend(search.singles(own));
-    tried.extend(search.later_occurrences(&tried));
     search.stage = with_found_topics(&search.stage, &tried);
     search.repeat(Members::First, with_local_state(&search.stage, &points, &tried));
     tried.extend(search.repeat(Members::All, with_new_writes(&search.stage, &points, &tried)));
@@ -221,7 +219,12 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
     }
 
     fn singles(&mut self, own: Vec<Round>) -> Vec<Tried> {
-        let (mut long, short): (Vec<_>, Vec<_>) = own.into_iter().partition(Round::is_long);
+        let (mut long, mut short): (Vec<_>, Vec<_>) = own.into_iter().partition(Round::is_long);
+        if long.iter().chain(&short).any(Round::ends_at_fault) {
+            let observing = Occurrences::rounds(&self.stage);
+            self.plan(observing.len());
+            short.extend(observing);
+        }
         let without_faults = self.confirmed.clone();
         let mut tried = self.run(Batch::Singles, &attempts(&self.stage, short, true));
         let implied = long.extract_if(.., |long| {
@@ -235,8 +238,10 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
                 .any(|it| (it.fault, &it.point) == (long.faults[0].fault, &long.faults[0].point))
         });
         self.ledger.lock().closed.coverage.implied = implied.filter_map(|it| it.fault()).collect();
+        let occurrences = Occurrences::of(&tried);
         let missed = tried.iter().filter(|it| it.has_begun && !it.has_fired);
-        let mut missed = Vec::from_iter(missed.map(|it| it.round().retried(&self.stage)));
+        let mut missed = Vec::from_iter(missed.map(|it| occurrences.retried(it.round())));
+        let mut long = Vec::from_iter(long.into_iter().map(|round| occurrences.aimed(round)));
         while !(missed.is_empty() && long.is_empty()) {
             self.plan(missed.len());
             let rounds = [missed, std::mem::take(&mut long)].concat();
@@ -244,28 +249,29 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             let (open, last): (Vec<_>, _) =
                 missed_rounds(&later).into_iter().partition(Round::ends_at_fault);
             self.ledger.lock().closed.coverage.missed.extend(last);
-            missed = open.iter().map(|round| round.retried(&self.stage)).collect();
+            missed = open.iter().map(|round| occurrences.retried(round)).collect();
             tried.extend(later);
         }
+        tried.extend(self.other_occurrences(&occurrences, &tried));
         tried
     }
 
-    /// Repeats each round that has ended at its fault for the further occurrences of its point, until one does not pass.
-    fn later_occurrences(&mut self, singles: &[Tried]) -> Vec<Tried> {
-        let (stage, accepted) = (Arc::clone(&self.stage), &self.options.accepted);
-        let next = |tried: &Tried| {
-            let has_passed = !has_new_failure(tried, accepted) && !tried.has_delay();
-            at_next_occurrence(&stage, tried).filter(|_| has_passed)
-        };
-        let mut rounds =
-            Vec::from_iter(singles.iter().filter(|tried| tried.has_fired).filter_map(next));
-        let mut all = Vec::new();
-        while !rounds.is_empty() {
-            let tried = self.repeat(stage.members, rounds);
-            rounds = tried.iter().filter_map(next).collect();
-            all.extend(tried);
-        }
-        all
+    /// Repeats each round that has ended at its fault, and passed, for the other occurrences of its point.
+    fn other_occurrences(&mut self, occurrences: &Occurrences, singles: &[Tried]) -> Vec<Tried> {
+        let passed = singles.iter().filter(|tried| {
+            tried.has_fired && !has_new_failure(tried, &self.options.accepted) && !tried.has_delay()
+        });
+        let passed = passed.map(Tried::round);
+        let passed =
+            Vec::from_iter(passed.filter(|round| round.ends_at_fault() && round.fault().is_some()));
+        let rounds = passed.iter().flat_map(|round| occurrences.after(round)).collect();
+        let tried = self.repeat(self.stage.members, rounds);
+        let coverage = &mut self.ledger.lock().closed.coverage;
+        coverage.gaps.extend(SortedSet::from_iter(
+            passed.into_iter().filter_map(|round| occurrences.gap(round)),
+        ));
+        coverage.missed.extend(missed_rounds(&tried));
+        tried
     }
 
     fn repeat(&mut self, members: Members, rounds: Vec<Round>) -> Vec<Tried> {

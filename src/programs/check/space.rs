@@ -119,6 +119,15 @@ impl fmt::Display for Length {
     }
 }
 
+/// A record or a request that a source sends once in each pass.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Sample {
+    /// Its index among the samples of its source.
+    pub index: u64,
+    /// The index of that source among all.
+    pub source: usize,
+}
+
 /// How the input of a round arrives.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Load {
@@ -128,8 +137,9 @@ pub(crate) enum Load {
     Trickle,
     /// One by one, for longer than the usual interval of auto-commit.
     Steady,
-    /// The first samples, up to the one that meets the fault. So no other record overwrites, removes or resumes what that leaves.
-    First(u64),
+    /// It ends with this sample, from which the fault's point is counted. So no other record overwrites, removes or resumes what the
+    /// fault leaves.
+    Until(Sample),
     /// The first records of several stories before the fault, their second ones as it hits, and the rest later.
     Interleaved,
     /// All records of the serial run at once.
@@ -240,6 +250,11 @@ impl Fault {
 
     pub(crate) fn entry(self) -> &'static Entry {
         &TABLE[self as usize]
+    }
+
+    /// True if it takes effect only after the send at which it is injected, so that it needs a further record.
+    pub(crate) fn is_late(self) -> bool {
+        matches!(self, Fault::Offline | Fault::RejectRecords)
     }
 
     /// Returns the table in Markdown, one section for each dimension.

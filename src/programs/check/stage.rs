@@ -16,6 +16,7 @@ use crate::error::CheckError;
 use crate::locate::has_sources;
 use crate::options::Options;
 use crate::outputs::is_internal;
+use crate::space::Sample;
 
 /// The time after which a supervisor restarts a program that has failed: the first back-off of Kubernetes.
 pub(crate) const BACKOFF: Span = Span::from_millis(10_000);
@@ -119,17 +120,22 @@ impl Stage {
 
     /// Returns the number of records of each source in a burst, which has every sample.
     pub fn burst(&self) -> u64 {
-        self.samples().max(BURST)
+        self.plan.producers.values().map(|it| it.samples.len() as u64).fold(BURST, u64::max)
     }
 
-    /// Returns the most samples that a producer has, and at least 1.
-    pub fn samples(&self) -> u64 {
-        self.plan.producers.values().map(|it| it.samples.len() as u64).fold(1, u64::max)
+    /// Returns the number of samples of the source with this index, and at least 1.
+    pub fn samples_of(&self, source: usize) -> u64 {
+        let name = self.sources().nth(source).expect("the index is that of a source");
+        match self.plan.callers.get(name) {
+            Some(caller) => caller.story_length(),
+            None => self.plan.producers[name].samples.len().max(1) as u64,
+        }
     }
 
-    /// Returns the number of records of each source after which its samples begin again.
-    pub fn cycle(&self) -> u64 {
-        if self.has_stories() { self.pass } else { self.samples() }
+    /// Returns the samples of all sources, in the order in which they are sent.
+    pub fn samples(&self) -> SortedSet<Sample> {
+        let own = |source| (0..self.samples_of(source)).map(move |index| Sample { index, source });
+        (0..self.sources().count()).flat_map(own).collect()
     }
 
     /// True if records may take different paths through a program.

@@ -5,7 +5,7 @@ use std::{ops::ControlFlow, sync::Arc};
 use proptest::{prelude::*, sample::select};
 use retrial_harness::report::{Conclusion, Severity, Status, Symptom};
 use retrial_history::EventId;
-use retrial_plan::{Cause, Plan};
+use retrial_plan::{Action, Cause, Plan, Trigger};
 use retrial_report::{Charset, Layout};
 use retrial_scenario::{Scenario, to_toml};
 use retrial_search::Shard;
@@ -16,11 +16,13 @@ use crate::accept::Occurrence;
 use crate::attempt::{Attempt, JUDGED, Tried};
 use crate::blame::Blame;
 use crate::claims::Origin;
+use crate::occurrences::Occurrences;
 use crate::planning::singles;
 use crate::points::Point;
 use crate::reduce::reduce;
 use crate::reference::Reference;
-use crate::rounds::{Round, packs, plan_of};
+use crate::rounds::{Round, last_id, packs, plan_of, round_id};
+use crate::space::Load;
 use crate::stage::{Serial, Stage, base_plan, paced};
 use crate::verdicts::RoundVerdicts;
 use crate::{Fault, Options, Outcome, Progress, Semantics, check};
@@ -779,4 +781,51 @@ groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.
         }
     }
     assert_eq!(untried, []);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    /// Otherwise a fault would be aimed at another sample's calls, or a further record would hide its damage.
+    #[test]
+    fn each_sample_is_the_last_input_of_one_round(samples in prop::collection::vec(1..6_usize, 1..4)) {
+        let mut plan = Plan::clone(&load(
+            r#"scenario = 1
+title = "orders"
+topics.orders.partitions = 3
+services.api = {}
+producers.shop = { topic = "orders", records = 20, value = "{uuid}" }
+groups.billing = { program = ["true"], topics = ["orders"], effect.call = "POST http://api/charges" }"#,
+        ));
+        let (_, shop) = plan.producers.pop().unwrap();
+        for (source, count) in samples.iter().enumerate() {
+            let own = plan.producers.entry(source.to_string()).or_insert(shop.clone());
+            (own.samples, own.value.0) = (vec![shop.value.clone(); *count], "{sample}".into());
+        }
+        let stage = Stage::new(&paced(&plan, Serial::Brief).unwrap(), &options());
+        let mut ended = Vec::new();
+        for pack in packs(&stage, Occurrences::rounds(&stage), false) {
+            let (mut sent, mut number, mut has_earlier) = (vec![0; samples.len()], 0, false);
+            for step in plan_of(&stage, &pack, false).steps {
+                if step.id == Some(round_id(number + 1)) {
+                    prop_assert!(sent.iter().all(|records| *records == sent[0]));
+                    (number, has_earlier) = (number + 1, false);
+                }
+                let Action::Send { actor, records, .. } = step.action else { continue };
+                let source: usize = actor.parse().unwrap();
+                if step.id == Some(last_id(number)) {
+                    let Load::Until(last) = pack[number - 1].load else { unreachable!() };
+                    let sample = (source, sent[source] % samples[source] as u64);
+                    prop_assert_eq!((sample, records), ((last.source, last.index), 1));
+                    let waits = matches!(step.trigger, Trigger::When { .. });
+                    prop_assert_eq!(waits, has_earlier);
+                    ended.push(sample);
+                }
+                (sent[source], has_earlier) = (sent[source] + records, true);
+            }
+        }
+        ended.sort_unstable();
+        ended.dedup();
+        prop_assert_eq!(ended.len(), samples.iter().sum::<usize>());
+    }
 }

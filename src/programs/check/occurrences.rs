@@ -1,0 +1,80 @@
+//! Aims faults at each occurrence of a point, since each may have error handling of its own.
+//!
+//! For each sample, a round without faults ends with that sample, and shows which calls follow it. So the occurrences are
+//! observed under the load with which a fault then meets them, however the program batches or delays its work.
+
+use crate::attempt::Tried;
+use crate::faults::Injection;
+use crate::points::Point;
+use crate::rounds::Round;
+use crate::space::{Fault, Load, Sample};
+use crate::stage::Stage;
+
+/// The most occurrences of a point that get rounds of their own.
+const MAX_OCCURRENCES: usize = 6;
+
+/// The points that follow each sample, in the order in which the samples are sent.
+pub(crate) struct Occurrences(Vec<(Sample, Vec<Point>)>);
+
+impl Occurrences {
+    /// Returns the rounds that show them.
+    pub fn rounds(stage: &Stage) -> Vec<Round> {
+        let ending = |last| Round { faults: Vec::new(), load: Load::Until(last) };
+        stage.samples().into_iter().map(ending).collect()
+    }
+
+    /// Takes them from the results of those rounds, which may be among others.
+    pub fn of(tried: &[Tried]) -> Occurrences {
+        let observed = tried.iter().filter_map(|tried| match tried.round() {
+            Round { faults, load: Load::Until(last) } if faults.is_empty() => {
+                Some((*last, tried.points.clone()))
+            }
+            _ => None,
+        });
+        let mut all = Vec::from_iter(observed);
+        all.sort_by_key(|(sample, _)| *sample);
+        Occurrences(all)
+    }
+
+    /// Returns a round that ends at this fault for each occurrence of its point.
+    fn each<'s>(&'s self, fault: &'s Injection) -> impl Iterator<Item = Round> + 's {
+        self.0.iter().flat_map(move |(sample, points)| {
+            let point = points.iter().find(|point| point.kind == fault.point.kind);
+            let times = point.map_or(0, |point| point.times);
+            (1..=times).map(move |count| Round::of(fault, count, Load::Until(*sample)))
+        })
+    }
+
+    /// Returns a round that ends at its fault with the first sample that reaches its point, and any other round as it is.
+    pub fn aimed(&self, round: Round) -> Round {
+        let first = self.each(&round.faults[0]).next().filter(|_| round.ends_at_fault());
+        first.unwrap_or(round)
+    }
+
+    /// Returns the round to try if its point did not occur. Another sample may reach that. A point that is rare or depends on a timer
+    /// gets a longer load.
+    pub fn retried(&self, missed: &Round) -> Round {
+        let aimed = Some(self.aimed(missed.clone())).filter(|aimed| aimed != missed);
+        aimed.unwrap_or_else(|| Round::of(&missed.faults[0], 1, Load::Steady))
+    }
+
+    /// Returns the rounds that follow one which has ended at its fault: the same at the other occurrences of its point. If the samples
+    /// differ, each write also gets an error while they go on, so that a later one can overtake its retry.
+    pub fn after(&self, round: &Round) -> Vec<Round> {
+        let fault = &round.faults[0];
+        let all = Vec::from_iter(self.each(fault).take(MAX_OCCURRENCES));
+        let may_be_overtaken =
+            fault.fault == Fault::Error && fault.point.is_write && self.0.len() > 1;
+        let counts = (1..=all.len() as u64).filter(|_| may_be_overtaken);
+        let overtaken = counts.map(|count| Round::of(fault, count, Load::Trickle));
+        all.into_iter().filter(|other| other != round).chain(overtaken).collect()
+    }
+
+    /// Says which occurrences of a round's point are beyond the limit, if any are.
+    pub fn gap(&self, round: &Round) -> Option<String> {
+        let fault = &round.faults[0];
+        let point = &fault.point;
+        self.each(fault).nth(MAX_OCCURRENCES)?;
+        Some(format!("faults at more than {MAX_OCCURRENCES} occurrences of a point ({point})"))
+    }
+}
