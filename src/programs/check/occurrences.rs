@@ -18,7 +18,7 @@ pub(crate) struct Occurrences(Vec<(Sample, Vec<Point>)>);
 
 impl Occurrences {
     /// Returns the rounds that show them.
-    pub fn rounds(stage: &Stage) -> Vec<Round> {
+    pub fn observing(stage: &Stage) -> Vec<Round> {
         let ending = |last| Round { faults: Vec::new(), load: Load::Until(last) };
         stage.samples().into_iter().map(ending).collect()
     }
@@ -58,21 +58,19 @@ impl Occurrences {
         aimed.unwrap_or_else(|| Round::of(&missed.faults[0], 1, Load::Steady))
     }
 
-    /// Returns the rounds that follow one which has ended at its fault: the same at the other occurrences of its point. If the samples
-    /// differ, each write also gets an error while they go on, so that a later one can overtake its retry.
-    pub fn after(&self, round: &Round) -> Vec<Round> {
-        let fault = &round.faults[0];
+    /// Returns the rounds that end at a fault, up to the limit. If the samples differ, each write also gets an error while they go on,
+    /// so that a later one can overtake its retry.
+    pub fn rounds_of(&self, fault: &Injection) -> Vec<Round> {
         let all = Vec::from_iter(self.each(fault).take(MAX_OCCURRENCES));
         let may_be_overtaken =
             fault.fault == Fault::Error && fault.point.is_write && self.0.len() > 1;
         let counts = (1..=all.len() as u64).filter(|_| may_be_overtaken);
         let overtaken = counts.map(|count| Round::of(fault, count, Load::Trickle));
-        all.into_iter().filter(|other| other != round).chain(overtaken).collect()
+        all.into_iter().chain(overtaken).collect()
     }
 
-    /// Says which occurrences of a round's point are beyond the limit, if any are.
-    pub fn gap(&self, round: &Round) -> Option<String> {
-        let fault = &round.faults[0];
+    /// Says which occurrences of a fault's point are beyond the limit, if any are.
+    pub fn gap(&self, fault: &Injection) -> Option<String> {
         let point = &fault.point;
         self.each(fault).nth(MAX_OCCURRENCES)?;
         Some(format!("faults at more than {MAX_OCCURRENCES} occurrences of a point ({point})"))

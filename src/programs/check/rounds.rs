@@ -69,6 +69,11 @@ impl Round {
         self.faults.iter().map(|injection| injection.fault).collect()
     }
 
+    /// True if it has this fault at the same point, for any length and at any occurrence.
+    pub fn has(&self, injection: &Injection) -> bool {
+        self.faults.iter().any(|own| (own.fault, &own.point) == (injection.fault, &injection.point))
+    }
+
     /// Returns the same round without one of its faults.
     pub fn without(&self, index: usize) -> Round {
         let mut faults = self.faults.clone();

@@ -15,6 +15,7 @@ use crate::accept::has_new_failure;
 use crate::attempt::{Attempt, Tried};
 use crate::contracts::difference_of_full_runs;
 use crate::error::CheckError;
+use crate::faults::Injection;
 use crate::ledger::{Batch, Ledger};
 use crate::occurrences::Occurrences;
 use crate::options::Options;
@@ -219,9 +220,11 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
     }
 
     fn singles(&mut self, own: Vec<Round>) -> Vec<Tried> {
+        let ending = own.iter().filter(|round| round.ends_at_fault());
+        let ending = Vec::from_iter(ending.map(|round| round.faults[0].clone()));
         let (mut long, mut short): (Vec<_>, Vec<_>) = own.into_iter().partition(Round::is_long);
-        if long.iter().chain(&short).any(Round::ends_at_fault) {
-            let observing = Occurrences::rounds(&self.stage);
+        if !ending.is_empty() {
+            let observing = Occurrences::observing(&self.stage);
             self.plan(observing.len());
             short.extend(observing);
         }
@@ -233,9 +236,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
                 has_new_failure(it, &self.options.accepted)
                     && it.failures().iter().any(|it| !without_faults.contains(it))
             });
-            failed
-                .flat_map(|it| &it.round().faults)
-                .any(|it| (it.fault, &it.point) == (long.faults[0].fault, &long.faults[0].point))
+            failed.map(Tried::round).any(|round| round.has(&long.faults[0]))
         });
         self.ledger.lock().closed.coverage.implied = implied.filter_map(|it| it.fault()).collect();
         let occurrences = Occurrences::of(&tried);
@@ -252,25 +253,29 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             missed = open.iter().map(|round| occurrences.retried(round)).collect();
             tried.extend(later);
         }
-        tried.extend(self.other_occurrences(&occurrences, &tried));
+        tried.extend(self.at_other_occurrences(ending, &occurrences, &tried));
         tried
     }
 
-    /// Repeats each round that has ended at its fault, and passed, for the other occurrences of its point.
-    fn other_occurrences(&mut self, occurrences: &Occurrences, singles: &[Tried]) -> Vec<Tried> {
-        let passed = singles.iter().filter(|tried| {
-            tried.has_fired && !has_new_failure(tried, &self.options.accepted) && !tried.has_delay()
-        });
-        let passed = passed.map(Tried::round);
-        let passed =
-            Vec::from_iter(passed.filter(|round| round.ends_at_fault() && round.fault().is_some()));
-        let rounds = passed.iter().flat_map(|round| occurrences.after(round)).collect();
-        let tried = self.repeat(self.stage.members, rounds);
-        let coverage = &mut self.ledger.lock().closed.coverage;
-        coverage.gaps.extend(SortedSet::from_iter(
-            passed.into_iter().filter_map(|round| occurrences.gap(round)),
-        ));
-        coverage.missed.extend(missed_rounds(&tried));
+    /// Injects these faults at the occurrences of their points that they have not met, unless they fail the check already.
+    fn at_other_occurrences(
+        &mut self,
+        mut faults: Vec<Injection>,
+        occurrences: &Occurrences,
+        singles: &[Tried],
+    ) -> Vec<Tried> {
+        let fails =
+            |tried: &&Tried| has_new_failure(tried, &self.options.accepted) || tried.has_delay();
+        let failed = Vec::from_iter(singles.iter().filter(fails).map(Tried::round));
+        faults.retain(|fault| !failed.iter().any(|round| round.has(fault)));
+        let rounds = faults.iter().flat_map(|fault| occurrences.rounds_of(fault));
+        let rounds = rounds.filter(|round| singles.iter().all(|tried| tried.round() != round));
+        let tried = self.repeat(self.stage.members, rounds.collect());
+        let missed = missed_rounds(&tried).into_iter();
+        let missed =
+            missed.map(|round| format!("{} at an occurrence that did not recur", round.describe()));
+        let gaps = faults.iter().filter_map(|fault| occurrences.gap(fault)).chain(missed);
+        self.ledger.lock().closed.coverage.gaps.extend(SortedSet::from_iter(gaps));
         tried
     }
 

@@ -804,7 +804,7 @@ groups.billing = { program = ["true"], topics = ["orders"], effect.call = "POST 
         }
         let stage = Stage::new(&paced(&plan, Serial::Brief).unwrap(), &options());
         let mut ended = Vec::new();
-        for pack in packs(&stage, Occurrences::rounds(&stage), false) {
+        for pack in packs(&stage, Occurrences::observing(&stage), false) {
             let (mut sent, mut number, mut has_earlier) = (vec![0; samples.len()], 0, false);
             for step in plan_of(&stage, &pack, false).steps {
                 if step.id == Some(round_id(number + 1)) {
