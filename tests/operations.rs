@@ -338,6 +338,12 @@ fn an_error_meets_each_call_of_a_batch_after_the_last_record() {
 
 #[test]
 #[ignore = "needs Python"]
+fn an_error_meets_a_batch_that_no_record_follows() {
+    assert_has(&check("stops_batch", 1, "--only=error"), &["delays of POST"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn an_error_meets_the_record_of_each_topic_as_the_last() {
     let refund = r#"{"topic": "refunds", "key": "REF-77120", "payload": {"id": "REF-77120"}}"#;
     let project =

@@ -7,11 +7,11 @@ use crate::attempt::Tried;
 use crate::faults::Injection;
 use crate::points::Point;
 use crate::rounds::Round;
-use crate::space::{Fault, Load, Sample};
+use crate::space::{Fault, Length, Load, Sample};
 use crate::stage::Stage;
 
 /// The most occurrences of a point that get rounds of their own.
-const MAX_OCCURRENCES: usize = 6;
+pub(crate) const MAX_OCCURRENCES: usize = 6;
 
 /// The points that follow each sample, in the order in which the samples are sent.
 pub(crate) struct Occurrences(Vec<(Sample, Vec<Point>)>);
@@ -58,15 +58,26 @@ impl Occurrences {
         aimed.unwrap_or_else(|| Round::of(&missed.faults[0], 1, Load::Steady))
     }
 
-    /// Returns the rounds that end at a fault, up to the limit. If the samples differ, each write also gets an error while they go on,
-    /// so that a later one can overtake its retry.
+    /// Returns the rounds of a fault for the occurrences of its point, up to the limit.
     pub fn rounds_of(&self, fault: &Injection) -> Vec<Round> {
-        let all = Vec::from_iter(self.each(fault).take(MAX_OCCURRENCES));
-        let may_be_overtaken =
-            fault.fault == Fault::Error && fault.point.is_write && self.0.len() > 1;
-        let counts = (1..=all.len() as u64).filter(|_| may_be_overtaken);
-        let overtaken = counts.map(|count| Round::of(fault, count, Load::Trickle));
-        all.into_iter().chain(overtaken).collect()
+        let mut all = Vec::from_iter(self.each(fault).take(MAX_OCCURRENCES));
+        let (count, has_several_samples) = (all.len() as u64, self.0.len() > 1);
+        match fault.fault {
+            // A later sample may overtake the retry of a write.
+            Fault::Error if fault.point.is_write && has_several_samples => {
+                all.extend((1..=count).map(|count| Round::of(fault, count, Load::Trickle)));
+            }
+            // It precedes its send, and could be over before a delayed one. So it also lasts until a send has failed.
+            Fault::RejectRecords => {
+                let lasting = Injection { length: Length::Patience, ..fault.clone() };
+                all.extend(self.each(&lasting).take(MAX_OCCURRENCES));
+            }
+            _ => {}
+        }
+        let meets_batch =
+            fault.fault == Fault::Error || (has_several_samples && !fault.fault.is_late());
+        all.extend((meets_batch && count > 0).then(|| Round::of(fault, 1, Load::Batch)));
+        all
     }
 
     /// Says which occurrences of a fault's point are beyond the limit, if any are.

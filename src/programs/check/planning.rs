@@ -9,6 +9,7 @@ use retrial_types::SortedSet;
 
 use crate::attempt::{Attempt, Tried};
 use crate::faults::Injection;
+use crate::occurrences::MAX_OCCURRENCES;
 use crate::options::Options;
 use crate::points::{Point, select};
 use crate::rounds::{Round, Setting};
@@ -136,13 +137,18 @@ fn at_last_record(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
         Some(&last) if stage.plan.run.paced => {
             repeated.map(|fault| Round::of(fault, 1, Load::Until(last))).collect()
         }
-        // Each needs a trial of its own, so only writes get one.
+        // Each needs a trial of its own, so only writes get one, and only errors meet all that follow the last fetch.
         _ if stage.plan.has_programs() => {
             let writes =
                 repeated.filter(|fault| fault.point.is_write || fault.point.fits(Aim::Send));
-            let last = writes.filter_map(|fault| {
-                let count = fault.point.times - u64::from(fault.fault.is_late());
-                (count > fault.count).then(|| Round::of(fault, count, Load::Trickle))
+            let last = writes.flat_map(|fault| {
+                let Point { times, final_times, .. } = fault.point;
+                let is_error = matches!(fault.fault, Fault::Error | Fault::Unavailable);
+                let calls = if is_error { final_times.clamp(1, MAX_OCCURRENCES as u64) } else { 1 };
+                let counts = (times + 1 - calls..=times)
+                    .map(|count| count - u64::from(fault.fault.is_late()));
+                let later = counts.filter(|count| *count > fault.count);
+                later.map(|count| Round::of(fault, count, Load::Trickle))
             });
             last.collect()
         }

@@ -21,6 +21,8 @@ pub(crate) struct Point {
     pub is_write: bool,
     /// How often it occurred.
     pub times: u64,
+    /// How many of those times followed the last fetch.
+    pub final_times: u64,
 }
 
 /// One action of a program under test.
@@ -74,7 +76,13 @@ pub(crate) fn activities(trial: &Trial) -> Vec<Activity> {
             && peer.as_ref().is_some_and(|it| {
                 has_written.remove(&(act.machine.clone(), it.clone())) || is_under_test(plan, it)
             });
-        let point = Point { kind: act.kind, peer, is_write: is_write || is_on_disk, times: 1 };
+        let point = Point {
+            kind: act.kind,
+            peer,
+            is_write: is_write || is_on_disk,
+            times: 1,
+            final_times: 1,
+        };
         all.extend(is_own_point.then_some(Activity {
             event: event.id,
             machine: act.machine,
@@ -88,9 +96,13 @@ pub(crate) fn activities(trial: &Trial) -> Vec<Activity> {
 pub(crate) fn points(activities: &[Activity]) -> Vec<Point> {
     let mut all: Vec<Point> = Vec::new();
     for Activity { point, .. } in activities {
+        if point.fits(Aim::Fetch) {
+            all.iter_mut().for_each(|known| known.final_times = 0);
+        }
         match all.iter_mut().find(|it| it.kind == point.kind) {
             Some(known) => {
-                (known.times, known.is_write) = (known.times + 1, known.is_write || point.is_write)
+                (known.times, known.final_times) = (known.times + 1, known.final_times + 1);
+                known.is_write |= point.is_write;
             }
             None => all.push(point.clone()),
         }
@@ -148,7 +160,7 @@ impl Point {
     pub fn early_commit(group: &str) -> Point {
         let kind =
             ActKind { actor: group.to_owned(), name: OffsetsAccepted, what: EARLY_OR_LAST.into() };
-        Point { kind, peer: None, is_write: false, times: 1 }
+        Point { kind, peer: None, is_write: false, times: 1, final_times: 1 }
     }
 
     pub fn fits(&self, aim: Aim) -> bool {

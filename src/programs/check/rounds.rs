@@ -94,9 +94,9 @@ impl Round {
         self.faults.iter().any(|it| it.length.is_long() || it.fault == Fault::HandoverInOutage)
     }
 
-    /// True if its input ends with the record that meets its fault.
+    /// True if its input ends with the record or the batch that meets its fault.
     pub fn ends_at_fault(&self) -> bool {
-        matches!(self.load, Load::Until(_))
+        matches!(self.load, Load::Until(_) | Load::Batch)
     }
 
     pub fn setting(&self) -> Setting {
@@ -190,6 +190,10 @@ impl Round {
             Load::Trickle => vec![(stage.burst(), 500)],
             Load::Steady => vec![(MAX_LOAD, 300)],
             Load::Until(last) => vec![(stage.samples_of(last.source), 100)],
+            Load::Batch => match Vec::from_iter(stage.samples())[..] {
+                [_, .., last] => vec![(last.index + 1, 0)],
+                _ => vec![(2, 0)],
+            },
             Load::Interleaved => vec![(stage.burst() + STRAGGLERS, 0)],
             Load::Whole => vec![(RECORDS - 2 * stage.probe - stage.closing(), 0)],
         }

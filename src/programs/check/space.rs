@@ -140,6 +140,8 @@ pub(crate) enum Load {
     /// It ends with this sample, from which the fault's point is counted. So no other record overwrites, removes or resumes what the
     /// fault leaves.
     Until(Sample),
+    /// One pass over the samples at once, and at least two records. A failure may hold up the rest of their batch, and no other follows.
+    Batch,
     /// The first records of several stories before the fault, their second ones as it hits, and the rest later.
     Interleaved,
     /// All records of the serial run at once.

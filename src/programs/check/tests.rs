@@ -756,7 +756,7 @@ groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.
     stories.producers.insert("till".into(), till);
     let point = |name, what: &str, peer: Option<&str>| {
         let kind = retrial_trial::ActKind { actor: "billing".into(), name, what: what.into() };
-        Point { kind, peer: peer.map(Into::into), is_write: true, times: 1 }
+        Point { kind, peer: peer.map(Into::into), is_write: true, times: 1, final_times: 1 }
     };
     let mut points =
         vec![point(Polled, "orders", None), point(Requested, "INSERT invoices", Some("db"))];
