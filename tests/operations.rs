@@ -339,7 +339,20 @@ fn an_error_meets_each_call_of_a_batch_after_the_last_record() {
 #[test]
 #[ignore = "needs Python"]
 fn an_error_meets_a_batch_that_no_record_follows() {
-    assert_has(&check("stops_batch", 1, "--only=error"), &["delays of POST"]);
+    for only in ["--only=error", "--only=refuse"] {
+        assert_has(&check("stops_batch", 0, only), &["✓ billing does not stall"]);
+        assert_has(&check("stops_batch", 1, &format!("{only} --env=BUG=yes")), &["delays of POST"]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_fault_of_a_topic_meets_the_very_send_at_which_it_is_injected() {
+    for only in ["--only=reject-records", "--only=offline"] {
+        assert_has(&check("parks_second_send", 0, only), &["✓ billing does not stall"]);
+        let report = check("parks_second_send", 1, &format!("{only} --env=BUG=yes"));
+        assert_has(&report, &["delays of topic events"]);
+    }
 }
 
 #[test]

@@ -30,7 +30,7 @@ impl Coverage {
     /// Notes what the input of a stage leaves out. `unpaced` says why it is not sent in rounds.
     pub fn add_input(&mut self, stage: &Stage, unpaced: Option<&str>) {
         self.gaps.extend(
-            unpaced.map(|why| format!("other loads, and fresh input after each fault ({why})")),
+            unpaced.map(|why| format!("other loads, each fault at each call of the last record, and fresh input after each fault ({why})")),
         );
         if !stage.unreached.is_empty() {
             self.gaps.push(format!(

@@ -14,6 +14,8 @@ use crate::stage::{RECORDS, RESTART, Stage};
 
 /// The time from the start of an outage to a second fault. It outlasts the usual interval of auto-commit.
 const INTO_OUTAGE: Span = Span::from_millis(7_000);
+/// The time within which all brokers have applied a change to a topic.
+pub(crate) const TAKES_EFFECT: Span = Span::from_millis(1_000);
 /// It outlasts `log.cleaner.backoff.ms`.
 const COMPACTION: Span = Span::from_millis(25_000);
 
@@ -490,13 +492,12 @@ impl Site<'_> {
                 [self.offline(Victim::topic(plan, topic)?, 1, lasts)?, restart(Basic::Stop)]
                     .concat()
             }
-            Fault::Offline => self.offline(
-                self.output()?,
-                if self.length.is_long() { usize::MAX } else { 1 },
-                lasts,
-            )?,
+            Fault::Offline => {
+                let partitions = if self.length.is_long() { usize::MAX } else { 1 };
+                [self.offline(self.output()?, partitions, lasts)?, self.hold_send()].concat()
+            }
             Fault::RejectRecords if plan.has_programs() => {
-                self.on(Basic::RejectRecords, self.output()?, lasts)
+                [self.on(Basic::RejectRecords, self.output()?, lasts), self.hold_send()].concat()
             }
             Fault::LeaderStop => self.at(Basic::Stop, leader, lasts),
             Fault::LeaderCrash => self.at(Basic::Crash, leader, lasts),
@@ -522,6 +523,15 @@ impl Site<'_> {
             }
             _ => return None,
         })
+    }
+
+    /// Keeps the send at the point in flight until a change to its topic has taken effect, so that this very send meets the fault.
+    fn hold_send(&self) -> Vec<Step> {
+        let to = |to| Link { from: self.party(Party::Actor), to, both_ways: false };
+        let brokers = self.stage.plan.cluster.broker_names().map(NodeRef::Name);
+        let links = Links::Some(brokers.map(to).collect());
+        let hold = Action::Hold { links, lasts: Some(TAKES_EFFECT) };
+        vec![step(None, self.after(Span::default()), hold)]
     }
 
     /// Returns the topic of a send, unless it has input too.

@@ -7,7 +7,7 @@ use crate::attempt::Tried;
 use crate::faults::Injection;
 use crate::points::Point;
 use crate::rounds::Round;
-use crate::space::{Fault, Length, Load, Sample};
+use crate::space::{Fault, Load, Sample};
 use crate::stage::Stage;
 
 /// The most occurrences of a point that get rounds of their own.
@@ -45,38 +45,22 @@ impl Occurrences {
         })
     }
 
-    /// Returns a round that ends at its fault with the first sample that reaches its point, and any other round as it is.
+    /// Aims a round that ends at its fault at the first sample that reaches its point. If none does, it gets a longer load.
     pub fn aimed(&self, round: Round) -> Round {
-        let first = self.each(&round.faults[0]).next().filter(|_| round.ends_at_fault());
-        first.unwrap_or(round)
+        let fault = &round.faults[0];
+        let first = || self.each(fault).next().unwrap_or_else(|| Round::of(fault, 1, Load::Steady));
+        if round.ends_at_fault() { first() } else { round }
     }
 
-    /// Returns the round to try if its point did not occur. Another sample may reach that. A point that is rare or depends on a timer
-    /// gets a longer load.
-    pub fn retried(&self, missed: &Round) -> Round {
-        let aimed = Some(self.aimed(missed.clone())).filter(|aimed| aimed != missed);
-        aimed.unwrap_or_else(|| Round::of(&missed.faults[0], 1, Load::Steady))
-    }
-
-    /// Returns the rounds of a fault for the occurrences of its point, up to the limit.
+    /// Returns the rounds of a fault for the occurrences of its point, up to the limit, and one with a batch.
     pub fn rounds_of(&self, fault: &Injection) -> Vec<Round> {
         let mut all = Vec::from_iter(self.each(fault).take(MAX_OCCURRENCES));
-        let (count, has_several_samples) = (all.len() as u64, self.0.len() > 1);
-        match fault.fault {
-            // A later sample may overtake the retry of a write.
-            Fault::Error if fault.point.is_write && has_several_samples => {
-                all.extend((1..=count).map(|count| Round::of(fault, count, Load::Trickle)));
-            }
-            // It precedes its send, and could be over before a delayed one. So it also lasts until a send has failed.
-            Fault::RejectRecords => {
-                let lasting = Injection { length: Length::Patience, ..fault.clone() };
-                all.extend(self.each(&lasting).take(MAX_OCCURRENCES));
-            }
-            _ => {}
+        let count = all.len() as u64;
+        // A later sample may overtake the retry of a write.
+        if fault.fault == Fault::Error && fault.point.is_write && self.0.len() > 1 {
+            all.extend((1..=count).map(|count| Round::of(fault, count, Load::Trickle)));
         }
-        let meets_batch =
-            fault.fault == Fault::Error || (has_several_samples && !fault.fault.is_late());
-        all.extend((meets_batch && count > 0).then(|| Round::of(fault, 1, Load::Batch)));
+        all.extend((count > 0).then(|| Round::of(fault, 1, Load::Batch)));
         all
     }
 

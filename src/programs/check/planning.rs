@@ -73,18 +73,8 @@ fn injections(stage: &Stage, fault: Fault, points: &[Point]) -> Vec<Injection> {
 
 /// Returns a round for each fault at each of its points, the likeliest faults first.
 pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
-    let mut all: Vec<_> = Fault::all().flat_map(|it| injections(stage, it, points)).collect();
-    // Without rounds, later input overwrites what an earlier fault has lost.
-    if !stage.plan.run.paced && stage.has_totals() {
-        let last = points.iter().filter(|it| it.fits(Aim::Fetch) || it.fits(Aim::Commit));
-        all.extend(last.map(|it| Injection {
-            fault: Fault::Kill,
-            length: Length::Own,
-            count: it.times,
-            point: it.clone(),
-        }));
-    }
-    let rounds = all.into_iter().map(|it| {
+    let all = Fault::all().flat_map(|fault| injections(stage, fault, points));
+    let rounds = all.chain(kills_at_last_input(stage, points)).map(|it| {
         let has_extras =
             || stage.source_of(&it.point.kind.what).is_some_and(|it| stage.judges_extras(it));
         let load = match it.fault {
@@ -115,6 +105,21 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     rounds
 }
 
+/// Returns SIGKILL at the last fetch and commit of unpaced input, since later input overwrites the total that an earlier one has lost.
+fn kills_at_last_input(stage: &Stage, points: &[Point]) -> Vec<Injection> {
+    if stage.plan.run.paced || !stage.has_totals() {
+        return Vec::new();
+    }
+    let last = points.iter().filter(|point| point.fits(Aim::Fetch) || point.fits(Aim::Commit));
+    let kill = |point: &Point| Injection {
+        fault: Fault::Kill,
+        length: Length::Own,
+        count: point.times,
+        point: point.clone(),
+    };
+    last.map(kill).collect()
+}
+
 /// Returns those of these rounds once more in which a later record may overwrite what the fault has lost, remove what that has left, or
 /// resume the failed work. The fault then meets the last record.
 fn at_last_record(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
@@ -133,7 +138,7 @@ fn at_last_record(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
         }
     });
     match stage.samples().last() {
-        // The last sample completes each story, so none has to wait for a fault that does not fire.
+        // `Occurrences::aimed` replaces this sample with the first that reaches the point.
         Some(&last) if stage.plan.run.paced => {
             repeated.map(|fault| Round::of(fault, 1, Load::Until(last))).collect()
         }
@@ -145,9 +150,7 @@ fn at_last_record(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
                 let Point { times, final_times, .. } = fault.point;
                 let is_error = matches!(fault.fault, Fault::Error | Fault::Unavailable);
                 let calls = if is_error { final_times.clamp(1, MAX_OCCURRENCES as u64) } else { 1 };
-                let counts = (times + 1 - calls..=times)
-                    .map(|count| count - u64::from(fault.fault.is_late()));
-                let later = counts.filter(|count| *count > fault.count);
+                let later = (times + 1 - calls..=times).filter(|count| *count > fault.count);
                 later.map(|count| Round::of(fault, count, Load::Trickle))
             });
             last.collect()
@@ -243,10 +246,10 @@ fn is_first_of_pair(round: &Round) -> bool {
         && round.setting() == Setting::Regular
 }
 
-fn seconds(stage: &Stage, first: &Round, point: &Point, options: &Options) -> Vec<Injection> {
+fn seconds(stage: &Stage, point: &Point, options: &Options) -> Vec<Injection> {
     let all = SECOND
         .into_iter()
-        .filter(|it| options.allows(*it) && !(it.is_late() && first.ends_at_fault()))
+        .filter(|it| options.allows(*it))
         .filter_map(|it| injections(stage, it, std::slice::from_ref(point)).into_iter().next());
     all.map(|it| Injection { count: 1, ..it }).collect()
 }
@@ -279,7 +282,7 @@ pub(crate) fn pairs(
         for point in tried.points.iter().filter(|it| seen.insert(&it.kind)) {
             // The program's own error handling is less tested than that of its client library.
             let (stride, most) = if point.fits(Aim::Recovery) { (3, 2) } else { (1, SECOND.len()) };
-            let all = (1..=most).zip(seconds(stage, tried.round(), point, options));
+            let all = (1..=most).zip(seconds(stage, point, options));
             ranked.extend(
                 all.map(|(rank, second)| (rank * stride, followed_by(tried.round(), second))),
             );
@@ -289,7 +292,7 @@ pub(crate) fn pairs(
     for tried in firsts.iter().filter(|tried| tried.round().fault() == Some(Fault::RejectRecords)) {
         let new =
             tried.points.iter().filter(|point| known.iter().all(|old| old.kind != point.kind));
-        let all = new.flat_map(|point| seconds(stage, tried.round(), point, options));
+        let all = new.flat_map(|point| seconds(stage, point, options));
         for second in all.filter(|second| second.fault == Fault::RejectRecords) {
             let is_planned = ranked.iter().any(|(_, pair)| {
                 pair.fault() == Some(Fault::RejectRecords)
@@ -372,7 +375,7 @@ impl Corpus {
             && rng.random_bool(0.6)
             && let Some(point) = points.choose(rng)
         {
-            let second = seconds(stage, &round, point, options).choose(rng).cloned();
+            let second = seconds(stage, point, options).choose(rng).cloned();
             round.faults.extend(second);
         }
         let ends_at_fault = round.ends_at_fault();

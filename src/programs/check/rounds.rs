@@ -3,13 +3,13 @@
 //! A *round* waits until the trial is quiescent, sends some input, and injects its fault while the programs work on that. Once
 //! the fault is over, it sends fresh input to every partition. The rounds of a trial share the start of its programs.
 
-use std::{mem::replace, ops::Range, time::Duration};
+use std::{ops::Range, time::Duration};
 
 use retrial_plan::{
     Action, End, EventName, GIVES_UP_WITHIN, Irregularity, Plan, Span, SpanRange, Step, Trigger,
 };
 
-use crate::faults::{HANDED_OVER, Injection, step, when};
+use crate::faults::{HANDED_OVER, Injection, TAKES_EFFECT, step, when};
 use crate::space::{Dimension, Fault, Length, Load, Sample, condition};
 use crate::stage::{MAX_LOAD, Members, RECORDS, Stage, capacity};
 
@@ -23,8 +23,6 @@ const STRAGGLERS: u64 = 2;
 const LAG: Span = Span::from_millis(5_000);
 /// The time between the records of an interleaved story. It outlasts the usual interval of auto-commit, and a restart.
 const STORY_GAP: Span = Span::from_millis(13_000);
-/// The time that a late fault needs to take effect.
-const TAKES_EFFECT: Span = Span::from_millis(1_000);
 /// How long a round without faults observes its last record at least. It outlasts the usual interval of auto-commit.
 const OBSERVED: Span = Span::from_millis(7_000);
 /// The most rounds of many minutes in a trial, so that several threads can share them.
@@ -205,7 +203,9 @@ impl Round {
         let mut all = Vec::new();
         let faults = self.faults.iter().enumerate().filter(|_| !self.ends_at_fault());
         for (index, Injection { fault, length, .. }) in faults {
-            all.extend(fault.is_late().then(|| (index, TAKES_EFFECT, (stage.burst(), 100))));
+            // Sends to each partition of the topic should fail, and not only the one at the point.
+            let is_of_topic = matches!(fault, Offline | RejectRecords);
+            all.extend(is_of_topic.then(|| (index, TAKES_EFFECT, (stage.burst(), 100))));
             // Input that arrives just after an outage can overtake the retries. But it would overwrite a lost value.
             let outage = length
                 .time()
@@ -328,23 +328,14 @@ impl Round {
             fresh.push(send(source, (records.end - records.start - sent, 100)));
         }
         let after = |step: &str, wait| Trigger::After { step: step.to_owned(), wait };
-        let (mut steps, mut trigger) = match earlier[..] {
+        let (mut steps, trigger) = match earlier[..] {
             [] => (together(&round, begins, vec![Action::Note]), after(&round, Span::default())),
             _ => (together(&round, begins, earlier), caught_up(&round)),
         };
         let id = last_id(number);
         steps.extend(match self.fault() {
             None => vec![step(None, after(&id, OBSERVED), Action::Note)],
-            Some(fault) => {
-                let mut faults = self.fault_steps(stage, number, Some(id.clone()));
-                // No later record could meet a late fault, so it is injected at the send before, or else before the record.
-                match &mut faults[0].trigger {
-                    _ if !fault.is_late() => {}
-                    Trigger::On { count: count @ 2.., .. } => *count -= 1,
-                    own => *own = replace(&mut trigger, after(&fault_id(number, 0), TAKES_EFFECT)),
-                }
-                faults
-            }
+            Some(_) => self.fault_steps(stage, number, Some(id.clone())),
         });
         let source = stage.sources().nth(last.source).expect("a sample has a source");
         steps.push(step(Some(&id), trigger, send(source, (1, 0))));

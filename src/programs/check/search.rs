@@ -25,7 +25,7 @@ use crate::points::Point;
 use crate::reduce::reduce;
 use crate::reference::{Activity, Reference};
 use crate::rounds::{Round, Setting, packs};
-use crate::space::Fault;
+use crate::space::{Fault, Load};
 use crate::stage::{Members, Serial, Stage};
 
 /// The random rounds that are generated before the corpus learns from them.
@@ -222,37 +222,36 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
     fn singles(&mut self, own: Vec<Round>) -> Vec<Tried> {
         let ending = own.iter().filter(|round| round.ends_at_fault());
         let ending = Vec::from_iter(ending.map(|round| round.faults[0].clone()));
-        let (mut long, mut short): (Vec<_>, Vec<_>) = own.into_iter().partition(Round::is_long);
+        // A round that ends at its fault has to wait until the occurrences are known.
+        let (mut later, mut first): (Vec<_>, Vec<_>) =
+            own.into_iter().partition(|round| round.is_long() || round.ends_at_fault());
         if !ending.is_empty() {
             let observing = Occurrences::observing(&self.stage);
             self.plan(observing.len());
-            short.extend(observing);
+            first.extend(observing);
         }
         let without_faults = self.confirmed.clone();
-        let mut tried = self.run(Batch::Singles, &attempts(&self.stage, short, true));
-        let implied = long.extract_if(.., |long| {
+        let mut tried = self.run(Batch::Singles, &attempts(&self.stage, first, true));
+        let implied = later.extract_if(.., |long| {
             let failed = tried.iter().filter(|it| {
                 // Only a failure of the check makes the long form needless: it may hide another behind an accepted one.
                 has_new_failure(it, &self.options.accepted)
                     && it.failures().iter().any(|it| !without_faults.contains(it))
             });
-            failed.map(Tried::round).any(|round| round.has(&long.faults[0]))
+            long.is_long() && failed.map(Tried::round).any(|round| round.has(&long.faults[0]))
         });
         self.ledger.lock().closed.coverage.implied = implied.filter_map(|it| it.fault()).collect();
         let occurrences = Occurrences::of(&tried);
+        // A point that is rare or depends on a timer gets a longer load.
         let missed = tried.iter().filter(|it| it.has_begun && !it.has_fired);
-        let mut missed = Vec::from_iter(missed.map(|it| occurrences.retried(it.round())));
-        let mut long = Vec::from_iter(long.into_iter().map(|round| occurrences.aimed(round)));
-        while !(missed.is_empty() && long.is_empty()) {
-            self.plan(missed.len());
-            let rounds = [missed, std::mem::take(&mut long)].concat();
-            let later = self.run(Batch::Singles, &attempts(&self.stage, rounds, false));
-            let (open, last): (Vec<_>, _) =
-                missed_rounds(&later).into_iter().partition(Round::ends_at_fault);
-            self.ledger.lock().closed.coverage.missed.extend(last);
-            missed = open.iter().map(|round| occurrences.retried(round)).collect();
-            tried.extend(later);
-        }
+        let mut rounds =
+            Vec::from_iter(missed.map(|it| Round::of(&it.round().faults[0], 1, Load::Steady)));
+        self.plan(rounds.len());
+        later.sort_by_key(Round::is_long);
+        rounds.extend(later.into_iter().map(|round| occurrences.aimed(round)));
+        let later = self.run(Batch::Singles, &attempts(&self.stage, rounds, false));
+        self.ledger.lock().closed.coverage.missed.extend(missed_rounds(&later));
+        tried.extend(later);
         tried.extend(self.at_other_occurrences(ending, &occurrences, &tried));
         tried
     }

@@ -254,11 +254,6 @@ impl Fault {
         &TABLE[self as usize]
     }
 
-    /// True if it takes effect only after the send at which it is injected, so that it needs a further record.
-    pub(crate) fn is_late(self) -> bool {
-        matches!(self, Fault::Offline | Fault::RejectRecords)
-    }
-
     /// Returns the table in Markdown, one section for each dimension.
     pub fn reference() -> String {
         let mut text = String::new();
