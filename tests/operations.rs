@@ -357,6 +357,14 @@ fn a_fault_of_a_topic_meets_the_very_send_at_which_it_is_injected() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_topic_still_rejects_the_late_retry_of_a_send_that_has_timed_out() {
+    assert_has(&check("parks_rejected", 0, "--only=reject-records"), &["✓ billing does not stall"]);
+    let report = check("parks_rejected", 1, "--only=reject-records --env=BUG=yes");
+    assert_has(&report, &["delays of topic events"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn an_error_meets_the_record_of_each_topic_as_the_last() {
     let refund = r#"{"topic": "refunds", "key": "REF-77120", "payload": {"id": "REF-77120"}}"#;
     let project =

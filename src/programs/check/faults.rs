@@ -9,7 +9,7 @@ use retrial_plan::{
 };
 
 use crate::points::Point;
-use crate::space::{Aim, Dimension, Fault, Length};
+use crate::space::{Aim, Dimension, Fault, Length, Load};
 use crate::stage::{RECORDS, RESTART, Stage};
 
 /// The time from the start of an outage to a second fault. It outlasts the usual interval of auto-commit.
@@ -55,9 +55,20 @@ impl fmt::Display for Injection {
 }
 
 impl Injection {
-    /// Returns its steps, of which the first has this id; `None` if it does not apply to the point or the plan. `after` is the
+    /// True if it applies to its point and the plan.
+    pub fn applies(&self, stage: &Stage) -> bool {
+        self.steps(stage, Load::Burst, "", None).is_some()
+    }
+
+    /// Returns its steps in a round with this load, of which the first has this id; `None` if it does not apply. `after` is the
     /// step from which its point is counted.
-    pub fn steps(&self, stage: &Stage, id: &str, after: Option<&str>) -> Option<Vec<Step>> {
+    pub fn steps(
+        &self,
+        stage: &Stage,
+        load: Load,
+        id: &str,
+        after: Option<&str>,
+    ) -> Option<Vec<Step>> {
         let Injection { fault, length, ref point, count } = *self;
         let kind = &point.kind;
         let is_member = stage.plan.groups.contains_key(&kind.actor);
@@ -88,7 +99,7 @@ impl Injection {
                 after: after.map(str::to_owned),
             },
         };
-        let site = Site { stage, point, id, trigger, length, lasts };
+        let site = Site { stage, load, point, id, trigger, length, lasts };
         let steps = match fault.entry().dimension {
             Dimension::Input => site.input(fault),
             Dimension::Process => site.process(fault),
@@ -128,6 +139,7 @@ pub(crate) fn step(id: Option<&str>, trigger: Trigger, action: Action) -> Step {
 /// Where and when a fault is injected.
 struct Site<'s> {
     stage: &'s Stage,
+    load: Load,
     point: &'s Point,
     id: &'s str,
     trigger: Trigger,
@@ -493,7 +505,9 @@ impl Site<'_> {
                     .concat()
             }
             Fault::Offline => {
-                let partitions = if self.length.is_long() { usize::MAX } else { 1 };
+                // The last send may go to any partition.
+                let is_whole = self.length.is_long() || self.load.ends_at_fault();
+                let partitions = if is_whole { usize::MAX } else { 1 };
                 [self.offline(self.output()?, partitions, lasts)?, self.hold_send()].concat()
             }
             Fault::RejectRecords if plan.has_programs() => {
@@ -525,7 +539,7 @@ impl Site<'_> {
         })
     }
 
-    /// Keeps the send at the point in flight until a change to its topic has taken effect, so that this very send meets the fault.
+    /// Keeps the send at the point in flight until a change to its topic has taken effect, so that it cannot get ahead of the fault.
     fn hold_send(&self) -> Vec<Step> {
         let to = |to| Link { from: self.party(Party::Actor), to, both_ways: false };
         let brokers = self.stage.plan.cluster.broker_names().map(NodeRef::Name);

@@ -49,7 +49,7 @@ impl Occurrences {
     pub fn aimed(&self, round: Round) -> Round {
         let fault = &round.faults[0];
         let first = || self.each(fault).next().unwrap_or_else(|| Round::of(fault, 1, Load::Steady));
-        if round.ends_at_fault() { first() } else { round }
+        if round.load.ends_at_fault() { first() } else { round }
     }
 
     /// Returns the rounds of a fault for the occurrences of its point, up to the limit, and one with a batch.

@@ -63,7 +63,7 @@ fn injections(stage: &Stage, fault: Fault, points: &[Point]) -> Vec<Injection> {
                 false => point.times.div_ceil(2),
             };
             let injection = Injection { fault, length, point, count };
-            if !all.contains(&injection) && injection.steps(stage, "", None).is_some() {
+            if !all.contains(&injection) && injection.applies(stage) {
                 all.push(injection);
             }
         }
@@ -130,7 +130,7 @@ fn at_last_record(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
         match injection.fault {
             // Only what is stored outlasts a restart.
             Kill | Terminate | PowerLoss | LeaderIsolated => has_entries,
-            Unavailable | Refuse | Offline if injection.length.is_long() => true,
+            Unavailable | Refuse | Offline | RejectRecords if injection.length.is_long() => true,
             _ if injection.length.is_long() => false,
             Error | Reset | BulkItem | RejectRecords | Offline => true,
             Unavailable | Refuse | Throttle | Hang => injection.point.peer.is_some(),
@@ -368,7 +368,7 @@ impl Corpus {
     pub fn vary(&mut self, stage: &Stage, options: &Options) -> Option<Round> {
         let rng = &mut self.rng;
         let (mut round, points, _) = self.rounds.choose_weighted(rng, |it| it.2).ok()?.clone();
-        if round.setting() == Setting::Regular && !round.ends_at_fault() {
+        if round.setting() == Setting::Regular && !round.load.ends_at_fault() {
             round.load = *[Load::Burst, Load::Trickle, Load::Steady].choose(rng)?;
         }
         if is_first_of_pair(&round)
@@ -378,7 +378,7 @@ impl Corpus {
             let second = seconds(stage, point, options).choose(rng).cloned();
             round.faults.extend(second);
         }
-        let ends_at_fault = round.ends_at_fault();
+        let ends_at_fault = round.load.ends_at_fault();
         for fault in round.faults.iter_mut().filter(|it| it.fault != Fault::FirstKill) {
             let most = if ends_at_fault {
                 fault.count

@@ -92,11 +92,6 @@ impl Round {
         self.faults.iter().any(|it| it.length.is_long() || it.fault == Fault::HandoverInOutage)
     }
 
-    /// True if its input ends with the record or the batch that meets its fault.
-    pub fn ends_at_fault(&self) -> bool {
-        matches!(self.load, Load::Until(_) | Load::Batch)
-    }
-
     pub fn setting(&self) -> Setting {
         match self.fault() {
             // After a fault of a broker, leaders move back within minutes, and a client would notice new partitions by that.
@@ -188,10 +183,9 @@ impl Round {
             Load::Trickle => vec![(stage.burst(), 500)],
             Load::Steady => vec![(MAX_LOAD, 300)],
             Load::Until(last) => vec![(stage.samples_of(last.source), 100)],
-            Load::Batch => match Vec::from_iter(stage.samples())[..] {
-                [_, .., last] => vec![(last.index + 1, 0)],
-                _ => vec![(2, 0)],
-            },
+            Load::Batch => {
+                vec![(stage.samples().iter().map(|sample| sample.index + 1).fold(2, u64::max), 0)]
+            }
             Load::Interleaved => vec![(stage.burst() + STRAGGLERS, 0)],
             Load::Whole => vec![(RECORDS - 2 * stage.probe - stage.closing(), 0)],
         }
@@ -201,7 +195,7 @@ impl Round {
     fn late_input(&self, stage: &Stage) -> Vec<(usize, Span, (u64, u64))> {
         use Fault::*;
         let mut all = Vec::new();
-        let faults = self.faults.iter().enumerate().filter(|_| !self.ends_at_fault());
+        let faults = self.faults.iter().enumerate().filter(|_| !self.load.ends_at_fault());
         for (index, Injection { fault, length, .. }) in faults {
             // Sends to each partition of the topic should fail, and not only the one at the point.
             let is_of_topic = matches!(fault, Offline | RejectRecords);
@@ -248,7 +242,9 @@ impl Round {
         let each = self.faults.iter().enumerate().flat_map(|(index, fault)| {
             let id = fault_id(number, index);
             let after = previous.replace(id.clone());
-            fault.steps(stage, &id, after.as_deref()).expect("only faults that apply are planned")
+            fault
+                .steps(stage, self.load, &id, after.as_deref())
+                .expect("only faults that apply are planned")
         });
         each.collect()
     }

@@ -200,9 +200,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         self.update(|ledger| _ = ledger.suspected.insert(no_job, titles().collect()));
         let run = |&(job, (_, finding)): &(usize, &(String, &Finding))| {
             let Attempt { mut rounds, seed, wait, .. } = finding.attempt.clone();
-            rounds.retain(|round| {
-                round.faults.iter().all(|fault| fault.steps(stage, "", None).is_some())
-            });
+            rounds.retain(|round| round.faults.iter().all(|fault| fault.applies(stage)));
             for pack in attempts(stage, rounds, false) {
                 let size = if stage.plan.run.paced { pack.rounds.len() } else { 1 };
                 for rounds in pack.rounds.chunks(size) {
@@ -220,11 +218,11 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
     }
 
     fn singles(&mut self, own: Vec<Round>) -> Vec<Tried> {
-        let ending = own.iter().filter(|round| round.ends_at_fault());
+        let ending = own.iter().filter(|round| round.load.ends_at_fault());
         let ending = Vec::from_iter(ending.map(|round| round.faults[0].clone()));
         // A round that ends at its fault has to wait until the occurrences are known.
         let (mut later, mut first): (Vec<_>, Vec<_>) =
-            own.into_iter().partition(|round| round.is_long() || round.ends_at_fault());
+            own.into_iter().partition(|round| round.is_long() || round.load.ends_at_fault());
         if !ending.is_empty() {
             let observing = Occurrences::observing(&self.stage);
             self.plan(observing.len());

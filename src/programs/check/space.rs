@@ -140,12 +140,19 @@ pub(crate) enum Load {
     /// It ends with this sample, from which the fault's point is counted. So no other record overwrites, removes or resumes what the
     /// fault leaves.
     Until(Sample),
-    /// One pass over the samples at once, and at least two records. A failure may hold up the rest of their batch, and no other follows.
+    /// One pass over the samples at once, and at least two records of each source. A failure may hold up the rest of their batch, and no other follows.
     Batch,
     /// The first records of several stories before the fault, their second ones as it hits, and the rest later.
     Interleaved,
     /// All records of the serial run at once.
     Whole,
+}
+
+impl Load {
+    /// True if it ends with the record or the batch that meets the fault.
+    pub fn ends_at_fault(self) -> bool {
+        matches!(self, Load::Until(_) | Load::Batch)
+    }
 }
 
 macro_rules! space {
@@ -217,7 +224,7 @@ space! {
     Dns "dns" Network Burst "a DNS failure" { Timeouts: Work }
     Unreachable "unreachable" Network Trickle "unreachable brokers" { Session: Work, Patience: Send }
     Offline "offline" Kafka Trickle "an unavailable output partition" { Timeouts: Send, Patience: Send }
-    RejectRecords "reject-records" Kafka Trickle "a topic that rejects records" { Seconds: Send }
+    RejectRecords "reject-records" Kafka Trickle "a topic that rejects records" { Seconds: Send, Patience: Send }
     LeaderMove "leader-move" Kafka Trickle "a leader that moves" { Own: Fetch Append }
     LeaderStop "leader-stop" Kafka Trickle "a leader shutdown" { Seconds: Fetch Append }
     LeaderCrash "leader-crash" Kafka Trickle "a leader crash" { Seconds: Fetch Append }
