@@ -140,6 +140,11 @@ impl Input {
         self.content.fields.iter().filter(|field| field.name.starts_with(Field::KEY))
     }
 
+    /// Returns the values of those fields.
+    pub fn key_values(&self) -> impl Iterator<Item = &str> {
+        self.key().map(|field| &*field.value)
+    }
+
     /// True if one of its fields is this text.
     pub fn has_value(&self, value: &str) -> bool {
         self.content.fields.iter().any(|field| *field.value == *value)

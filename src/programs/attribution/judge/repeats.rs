@@ -3,7 +3,7 @@
 //! At-least-once delivery permits that, so it is a duplicate and no loss. The total must differ from the serial run by exactly
 //! the shares of records of its key, each at most as often as it was redelivered. Any other value counts for nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{collections::BTreeSet, iter::repeat_n};
 
 use crate::judge::{
     ids::InputIndex,
@@ -43,10 +43,13 @@ pub(crate) fn repeated(
             })
             .collect();
         let is_sum = |&(name, excess): &(&String, i64)| {
-            let total = |other: InputIndex| number(owed(other).get(index)?.fields.as_ref()?, name);
-            excess != 0
-                && varies(destination, own, name)
-                && sums(repeated_shares(inputs, work, total).into_iter()).contains(&excess)
+            let of_key = (0..inputs.len())
+                .filter(|other| inputs[*other].key_values().eq(inputs[work].key_values()));
+            let again = of_key.flat_map(|other| {
+                let share = owed(other).get(index).and_then(|own| own.shares.get(name));
+                repeat_n(share.copied(), inputs[other].receipts.len().saturating_sub(1)).flatten()
+            });
+            excess != 0 && varies(destination, own, name) && sums(again).contains(&excess)
         };
         excesses.is_some_and(|all| !all.is_empty() && all.iter().all(is_sum))
     };
@@ -108,38 +111,6 @@ fn varies(destination: &Destination, owed: &Expected, name: &str) -> bool {
     destination.templates[owed.template].content.get(name).is_some_and(|pattern| {
         pattern == SERIAL || (!has_placeholder(pattern) && patterns.any(|other| other != pattern))
     })
-}
-
-/// Returns the share of each redelivery of a record with the key of this one. `total` gives the number after a record in the
-/// serial run. One that each record merely copies is no total.
-fn repeated_shares(
-    inputs: &[Input],
-    work: InputIndex,
-    total: impl Fn(InputIndex) -> Option<f64>,
-) -> Vec<i64> {
-    let is_copied = |&(work, total): &(InputIndex, f64)| inputs[work].has_number(total);
-    let key = |work: InputIndex| Vec::from_iter(inputs[work].key().map(|field| &field.value));
-    let mut stories: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for other in 0..inputs.len() {
-        stories.entry(key(other)).or_default().extend(total(other).map(|total| (other, total)));
-    }
-    if stories.values().flatten().all(is_copied) {
-        return Vec::new();
-    }
-    let steps = |story: &Vec<(InputIndex, f64)>| {
-        Vec::from_iter(story.windows(2).map(|pair| increment(pair[0].1, pair[1].1)))
-    };
-    let (story, known) =
-        (&stories[&key(work)], BTreeSet::from_iter(stories.values().flat_map(steps)));
-    // No output has the opening balance, so the first share must be in the record, or equal that of later ones.
-    let first = story.first().and_then(|first| match increment(0.0, first.1) {
-        whole if is_copied(first) || known.contains(&whole) => Some(whole),
-        _ => known.first().copied().filter(|_| known.len() == 1),
-    });
-    let shares = story.iter().zip([first.unwrap_or(0)].into_iter().chain(steps(story)));
-    shares
-        .flat_map(|((work, _), share)| vec![share; inputs[*work].receipts.len().saturating_sub(1)])
-        .collect()
 }
 
 /// Returns the sums of all subsets of some shares.

@@ -22,9 +22,9 @@ use crate::judge::{
     declared::Declared,
     ids::{Ids, InputIndex, Time, TimeFormat, is_time},
     items::{Item, Layout, is_masked},
-    ledger::{DELETED, Ledger, Write},
+    ledger::{DELETED, Input, Ledger, Write},
     serial::{Class, Observed, SerialRun, topic_of},
-    template::{self, Fields, Known, MASKED, Template, contrast, differences, quoted},
+    template::{self, Fields, Known, MASKED, Template, contrast, differences, increment, quoted},
     transient::Transient,
 };
 
@@ -126,6 +126,8 @@ pub(crate) struct Expected {
     pub template: usize,
     /// Its fields in the serial run, as they are compared; `None` if the run does not have this input.
     pub fields: Option<Fields>,
+    /// What the input has added to each of those fields that is a running total of its key.
+    pub shares: BTreeMap<String, i64>,
     /// True if it has an id of the input.
     pub is_named: bool,
     /// Its write in the serial run.
@@ -697,6 +699,30 @@ fn describe_gone(cause: &CausedOutput, extent: &str) -> String {
     format!("gone: {}{sample}{extent}: {}", cause.output, quoted(&cause.content))
 }
 
+/// Returns what each input of the serial run has added to a running total of its key. `totals` has the number after each, in order.
+/// One that later records merely copy is no total.
+///
+/// The inputs of a trial cannot stand in for those: so far it may have only the first record of each key.
+fn running_shares(inputs: &[Input], totals: &[(InputIndex, f64)]) -> Vec<(InputIndex, i64)> {
+    let is_copied = |&(work, total): &(InputIndex, f64)| inputs[work].has_number(total);
+    let mut stories: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for &(work, total) in totals {
+        stories.entry(Vec::from_iter(inputs[work].key_values())).or_default().push((work, total));
+    }
+    if stories.values().flat_map(|story| &story[1..]).all(is_copied) {
+        return Vec::new();
+    }
+    let pairs = stories.values().flat_map(|story| story.windows(2));
+    let later = Vec::from_iter(pairs.map(|pair| (pair[1].0, increment(pair[0].1, pair[1].1))));
+    let known = BTreeSet::from_iter(later.iter().map(|(_, share)| *share));
+    // No output has the opening balance, so the first share must be in the record, or equal that of later ones.
+    let firsts = stories.values().filter_map(|story| match increment(0.0, story[0].1) {
+        whole if is_copied(&story[0]) || known.contains(&whole) => Some((story[0].0, whole)),
+        _ => Some((story[0].0, *known.first().filter(|_| known.len() == 1)?)),
+    });
+    firsts.chain(later).collect()
+}
+
 impl Destination {
     /// Reads what a contract says about a destination. The error says why it is not compared.
     fn new(name: &Arc<str>, contract: &ContractPlan, run: &SerialRun) -> Result<Self, Standing> {
@@ -812,6 +838,7 @@ impl Destination {
             }
         }
         self.keep_totals(run);
+        self.keep_shares(run);
         self.is_unchanged = self.is_mostly_unchanged(run);
         self.gaps = gaps(run, &by_work, ids);
         self.unproven_retry = run.unproven_retry(&self.name);
@@ -944,7 +971,14 @@ impl Destination {
             return self.unnamed.entry(fields).or_default().push(class);
         }
         let (position, prerequisite) = (output.write.event, run.prerequisite(output));
-        let general = Expected { template, fields: None, is_named: true, position, prerequisite };
+        let general = Expected {
+            template,
+            fields: None,
+            shares: BTreeMap::new(),
+            is_named: true,
+            position,
+            prerequisite,
+        };
         let times = cause.times.unwrap_or(1) as usize;
         let extra = self.owed.entry(class.extra(plan)).or_default();
         if extra.iter().filter(|owed| owed.template == template).count() < times {
@@ -963,6 +997,7 @@ impl Destination {
                 let owed = Expected {
                     template: 0,
                     fields: Some(fields.clone()),
+                    shares: BTreeMap::new(),
                     is_named: false,
                     prerequisite: None,
                     position: self.shares[class]
@@ -1005,6 +1040,26 @@ impl Destination {
         });
         self.initial = initial.into_iter().filter_map(|mut versions| versions.pop()?.1).collect();
         (self.entries, self.shares) = (Some(entries), shares);
+    }
+
+    /// Notes each input's share of the running totals in the outputs that it owes.
+    fn keep_shares(&mut self, run: &SerialRun) {
+        let mut totals = BTreeMap::<_, Vec<_>>::new();
+        for (work, class) in run.classes.iter().enumerate() {
+            for (index, owed) in self.owed.get(class).into_iter().flatten().enumerate() {
+                let Some(fields) = &owed.fields else { continue };
+                for name in fields.keys() {
+                    let Some(total) = template::number(fields, name) else { continue };
+                    totals.entry((index, name.clone())).or_default().push((work, total));
+                }
+            }
+        }
+        for ((index, name), totals) in totals {
+            for (work, share) in running_shares(&run.ledger.inputs, &totals) {
+                let owed = self.owed.get_mut(&run.classes[work]).expect("it has a total");
+                owed[index].shares.insert(name.clone(), share);
+            }
+        }
     }
 
     /// Returns the fields with a time or a generated id that later records of a serial run leave as they are. A rounded time stays by

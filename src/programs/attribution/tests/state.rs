@@ -28,6 +28,21 @@ fn a_total_may_exceed_the_serial_run_only_by_redelivered_records() {
     }
 }
 
+/// The serial run shows what is a total, and each record's share. The records that a trial has so far may not.
+#[test]
+fn a_repeated_share_is_a_duplicate_whatever_other_keys_have_got_before() {
+    let total: Program =
+        |number, _| format!("POST id=order-{number} total={}", [25, 40, 65, 65][number as usize]);
+    let other_key = "1; POST id=order-1 total=40; 3; POST id=order-3 total=65";
+    for (first, expected) in [(50, "twice 0, twice 2"), (51, "lost 0, lost 2")] {
+        let own =
+            format!("0; 0; POST id=order-0 total={first}; 2; POST id=order-2 total={}", first + 40);
+        for steps in [format!("{other_key}; {own}"), format!("{own}; {other_key}")] {
+            assert_eq!(judge(total, &[], &steps), expected, "{steps}");
+        }
+    }
+}
+
 #[test]
 fn merged_updates_are_judged_by_the_last_of_each_key_and_window() {
     // With a backlog, whose clock begins at 300, only the second record of each key is flushed.
