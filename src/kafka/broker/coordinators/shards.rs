@@ -1,6 +1,6 @@
 //! The coordinators of one kind on this broker, one for each partition of their topic that it leads.
 
-use std::sync::atomic::Ordering;
+use std::sync::{OnceLock, atomic::Ordering};
 
 use retrial_coordinator::{Caller, Coordinator, Effects, Now, Request, RequestToken};
 
@@ -21,6 +21,9 @@ pub struct Coordinators<K: Kind> {
     partitions: Arc<Partitions>,
     shards: Lock<SortedMap<i32, Arc<Shard<K>>>>,
     tokens: AtomicU64,
+    /// The number of partitions that the internal topic had when this process first saw it. Kafka's coordinators read it once, in
+    /// `startup`, so partitions that are added move no key until a broker restarts.
+    partition_count: OnceLock<i32>,
 }
 
 /// A coordinator's handler method for one request type.
@@ -33,6 +36,7 @@ impl<K: Kind> Coordinators<K> {
             partitions: logs.partitions,
             shards: Lock::default(),
             tokens: AtomicU64::new(0),
+            partition_count: OnceLock::new(),
         }
     }
 
@@ -49,9 +53,13 @@ impl<K: Kind> Coordinators<K> {
 
     /// Returns the partition of the internal topic that `key` maps to, whichever broker leads it.
     pub fn index_of(&self, key: &str) -> Option<i32> {
-        let image = self.shared.context.metadata.applied_image();
-        let count = i32::try_from(image.topic(K::TOPIC)?.partitions.len()).ok()?;
+        let count = self.partition_count(&self.shared.context.metadata.applied_image())?;
         Some(retrial_types::partition_of_key(key, count))
+    }
+
+    fn partition_count(&self, image: &Image) -> Option<i32> {
+        let now = i32::try_from(image.topic(K::TOPIC)?.partitions.len()).ok()?;
+        Some(*self.partition_count.get_or_init(|| now))
     }
 
     /// Runs a read-only query on the coordinator of `key`; `None` if it is not on this broker.
@@ -173,6 +181,7 @@ impl<K: Kind> Coordinators<K> {
 impl<K: Kind> Subscriber for Coordinators<K> {
     fn apply<'a>(&'a self, change: &'a ImageChange) -> BoxFuture<'a, Result<(), LogError>> {
         Box::pin(async move {
+            self.partition_count(&change.after);
             let deleted = change.after.deleted_since(&change.before);
             let has_new_topics =
                 change.after.topics().any(|topic| change.before.topic_by_id(topic.id).is_none());
