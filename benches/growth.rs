@@ -41,7 +41,7 @@ fn records(plan: &mut Plan, count: u32) {
     let every = Span(Duration::from_micros(1_000 * SENDING_MS / each));
     for producer in plan.producers.values_mut() {
         producer.records = each;
-        producer.every = SpanRange::fixed(every);
+        producer.every = Some(SpanRange::fixed(every));
     }
 }
 

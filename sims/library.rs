@@ -18,6 +18,11 @@ fn billing() -> Sim {
         .config("billing", "session.timeout.ms", 6000)
 }
 
+/// Like `billing`, for code that leaves its commits to the client.
+fn with_auto_commit() -> Sim {
+    billing().config("billing", "enable.auto.commit", true)
+}
+
 async fn commit_first(mut member: Member) -> retrial::Result {
     loop {
         for record in member.poll().await? {
@@ -93,7 +98,7 @@ fn a_panic_is_a_failure() {
 
 #[test]
 fn a_false_predicate_keeps_only_the_faults_that_it_needs() {
-    let sim = billing().inject(SECOND, Fault::Pause, "b1", SECOND).inject(
+    let sim = with_auto_commit().inject(SECOND, Fault::Pause, "b1", SECOND).inject(
         3 * SECOND,
         Fault::Crash,
         "b1",
@@ -135,7 +140,7 @@ fn mistakes_in_the_plan_are_explained() {
 
 #[test]
 fn a_trial_waits_for_a_record_in_a_background_task() {
-    let sim = billing().member_code("billing", |mut member| async move {
+    let sim = with_auto_commit().member_code("billing", |mut member| async move {
         loop {
             for record in member.poll().await? {
                 let node = member.clone();
@@ -160,7 +165,7 @@ fn a_restarted_producer_resumes_from_the_store_and_its_resend_is_a_duplicate() {
         }
         Ok(())
     }
-    let sim = billing().producer_code("shop", shop).expect(EffectExactlyOnce, "billing");
+    let sim = with_auto_commit().producer_code("shop", shop).expect(EffectExactlyOnce, "billing");
     sim.check(0..3);
     assert_fails(sim.inject(15 * SECOND, Fault::Crash, "shop", SECOND), &["violated", "shop#1"]);
 }
@@ -176,7 +181,7 @@ fn two_records_cannot_share_a_number() {
 
 #[test]
 fn a_predicate_reads_the_store_and_no_verdict_on_an_unknown_name() {
-    let counts = billing().member_code("billing", |mut member| async move {
+    let counts = with_auto_commit().member_code("billing", |mut member| async move {
         loop {
             for record in member.poll().await? {
                 member.put("total", member.get("total").unwrap_or_default() + "I");
@@ -222,7 +227,7 @@ fn a_campaign_fails_like_any_check() {
 
 #[test]
 fn chaos_strikes_between_the_steps_of_the_work() {
-    let sim = billing().member_code("billing", |mut member| async move {
+    let sim = with_auto_commit().member_code("billing", |mut member| async move {
         loop {
             for record in member.poll().await? {
                 if member.put(record.id(), "seen").is_none() {

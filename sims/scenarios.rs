@@ -10,7 +10,6 @@ use libtest_mimic::{Arguments, Trial};
 use retrial::{Sim, campaigns, check_campaign};
 use retrial_allocator as _;
 use retrial_plan::Tolerance;
-use retrial_report::as_expected;
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial;
 use toml::{Table, Value};
@@ -80,7 +79,7 @@ fn check_exercise(given: &Scenario) {
         let settings = Vec::from_iter(parts.iter().filter_map(Value::as_str).map(str::to_owned));
         Scenario::load("solved", "solved", &file.to_string(), &settings).is_ok_and(|solved| {
             let mut seeds = exercise.order(&given.seeds).take(seeds);
-            seeds.all(|seed| as_expected(&run_trial(&solved.plan, None, seed)))
+            seeds.all(|seed| run_trial(&solved.plan, None, seed).passed())
         })
     };
     let known = exercise.first_seeds.len().max(1);

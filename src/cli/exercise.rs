@@ -1,7 +1,7 @@
 //! Judges an exercise, for `retrial run` and `retrial play`.
 
 use retrial_env::Lock;
-use retrial_report::{Layout, Tone, as_expected, count, fit};
+use retrial_report::{Layout, Tone, count, fit};
 use retrial_scenario::Scenario;
 use retrial_trial::{run_trial, sweep};
 
@@ -13,7 +13,7 @@ pub(super) fn first_failure(scenario: &Scenario, threads: usize) -> Option<u64> 
     loop {
         let batch = Vec::from_iter(seeds.by_ref().take(threads));
         let failed = Lock::new(Vec::new());
-        let run = |seed: &u64| as_expected(&run_trial(&scenario.plan, None, *seed));
+        let run = |seed: &u64| run_trial(&scenario.plan, None, *seed).passed();
         sweep(&batch, threads, run, |index, passed| {
             failed.lock().extend((!passed).then_some(index))
         });

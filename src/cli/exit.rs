@@ -2,8 +2,7 @@
 
 use std::process::ExitCode;
 
-use retrial_report::{Tally, as_expected};
-use retrial_verdicts::{Trial, TrialEnd};
+use retrial_report::Tally;
 
 /// The exit code of a command. If several apply, the most severe wins: see [`Exit::worst`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -12,7 +11,9 @@ pub enum Exit {
     /// Every expectation was met.
     AsExpected = 0,
     /// An expectation was not met: a guarantee was violated that should hold, or held where the file expects a
-    /// violation. Also a fact with the wrong value, a step that never fired, or a sweep without trials or expectations.
+    /// violation. Also a fact with the wrong value, a step that never fired or that Kafka rejected, a client that never
+    /// started, crashes without end or never commits, a poison record that does not exist, or a sweep without trials, without
+    /// expectations, or in which no fault met any work.
     NotAsExpected = 1,
     /// Invalid usage, an invalid scenario file, or a program that is set up wrongly; nothing was tested.
     BadInput = 2,
@@ -50,18 +51,7 @@ impl Exit {
         self as u8
     }
 
-    /// Returns the exit code for one trial.
-    pub fn of_trial(trial: &Trial) -> Exit {
-        match &trial.end {
-            TrialEnd::Crashed { .. } | TrialEnd::Broken(_) => Exit::Crashed,
-            TrialEnd::SetupFailed { .. } => Exit::BadInput,
-            TrialEnd::NoProgress { .. } => Exit::NoProgress,
-            TrialEnd::Finished if as_expected(trial) => Exit::AsExpected,
-            TrialEnd::Finished => Exit::NotAsExpected,
-        }
-    }
-
-    /// Returns the exit code for a sweep of one variant.
+    /// Returns the exit code for the trials of one variant.
     pub fn of_tally(tally: &Tally) -> Exit {
         if tally.crashed > 0 {
             Exit::Crashed

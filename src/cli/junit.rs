@@ -9,8 +9,7 @@ use std::{ops::RangeInclusive, path::Path, time::Duration};
 use anyhow::Context;
 use retrial_harness::report::{CheckReport, Conclusion, Severity, Status};
 use retrial_report::{
-    BASE, Layout, Origin, Report, Tally, as_expected, failure_details, failure_message, sweep_line,
-    trial_page,
+    BASE, Layout, Origin, Report, Tally, failure_details, failure_message, sweep_line, trial_page,
 };
 use xml::writer::{EmitterConfig, EventWriter, XmlEvent};
 
@@ -24,7 +23,7 @@ impl FirstFailure {
     /// Keeps the report if its trial failed with the smallest seed so far.
     pub(super) fn add(&mut self, report: &Report, layout: &Layout) {
         let seed = report.trial.seed;
-        if !as_expected(&report.trial) && self.0.as_ref().is_none_or(|(first, _)| seed < *first) {
+        if !report.trial.passed() && self.0.as_ref().is_none_or(|(first, _)| seed < *first) {
             self.0 = Some((seed, trial_page(report, 0, None, layout)));
         }
     }
@@ -162,8 +161,8 @@ impl Junit {
     fn details(&self, result: &CaseResult) -> String {
         let CaseResult { origin, seeds, tally, first_failure, .. } = result;
         let mut text = failure_details(tally, origin, &self.layout);
-        // An unmet rate has no failing seed: only the whole range reproduces it.
-        if seeds.start() != seeds.end() || first_failure.0.is_none() {
+        // If the seeds fail together, the details end with this command already.
+        if seeds.start() != seeds.end() && tally.problems().is_empty() {
             let line = origin.reproduce_range(tally.variant.as_deref(), seeds);
             text.push_str(&format!("  all seeds  {line}\n"));
         }

@@ -2,8 +2,7 @@
 
 use anyhow::Context;
 use retrial_report::viewer::{Page, PageRun};
-use retrial_report::{BASE, Notices, closing, logs, moment, read_trace, trial_page};
-use retrial_verdicts::Trial;
+use retrial_report::{BASE, Notices, Tally, closing, logs, moment, read_trace, trial_page};
 
 use super::page::{RecordedRun, run_traced};
 use super::{args::Replay, exit::Exit, outputs, scenarios, streams::Streams};
@@ -29,7 +28,10 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
         let (report, sent) =
             run_traced(&recording.plan, recording.variant.as_deref(), recording.seed);
         let trial = &report.trial;
-        exit = exit.worst(Exit::of_trial(trial));
+        let mut tally = Tally::new(recording.plan.clone(), recording.variant.clone());
+        (tally.is_exploratory, tally.is_repetition) = (true, true);
+        tally.add(trial);
+        exit = exit.worst(Exit::of_tally(&tally));
         if args.logs {
             streams.print(&logs(trial))?;
         }
@@ -53,7 +55,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
         }
         runs.push((report, sent));
     }
-    let shown: Vec<&Trial> = runs.iter().map(|(report, _)| &report.trial).collect();
+    let shown: Vec<_> = runs.iter().map(|(report, _)| report).collect();
     streams.print(&closing(
         &shown,
         Notices::default(),

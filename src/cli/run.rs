@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use retrial_report::{
-    BASE, Notices, RELEASE, Tally, Tone, closing, count, difference, logs, trial_page,
+    BASE, Notices, RELEASE, Tally, Tone, closing, count, difference, fit, logs, trial_page,
     variant_line, write_trace,
 };
 use retrial_scenario::Problems;
@@ -73,6 +73,7 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         shows_logs: args.logs,
         shows_holds: is_one_file(args),
         is_exploratory: is_exploratory(args),
+        repeats_seed: repeats_seed(args),
     };
     sweep::sweep(cases, &options, streams)
 }
@@ -84,6 +85,11 @@ fn is_one_file(args: &Run) -> bool {
 /// One run of one file shows what happens. Anything else is a test, of which often only the exit code is read.
 fn is_exploratory(args: &Run) -> bool {
     is_one_file(args) && args.seeds.is_none()
+}
+
+/// True if a case with a single seed is run in order to look at that seed, and not as a test.
+fn repeats_seed(args: &Run) -> bool {
+    is_exploratory(args) || args.seed.is_some()
 }
 
 fn is_full_report(args: &Run) -> bool {
@@ -219,6 +225,27 @@ pub(super) fn select(
     Ok(cases)
 }
 
+/// Runs the seeds of a case until one fails. Returns their result, and the trial that shows it best: the one that failed, or else
+/// the first that missed a rate which is not met, or else the last.
+fn run_case(args: &Run, case: &Case) -> (Tally, RecordedRun) {
+    let run = if args.twice || args.trace.is_some() { run_traced } else { run_one };
+    let mut tally = case.tally(true, true);
+    let (mut last, mut first_unmet) = (None, None);
+    for seed in case.seeds.clone() {
+        let ran = run(&case.plan, case.variant.as_deref(), seed);
+        tally.add_report(&ran.0);
+        if tally.failed > 0 {
+            return (tally, ran);
+        }
+        if first_unmet.is_none() && ran.0.trial.expectation_results.iter().any(|it| !it.met) {
+            first_unmet = Some(ran.clone());
+        }
+        last = Some(ran);
+    }
+    let shown = first_unmet.filter(|_| !tally.passed()).or(last);
+    (tally, shown.expect("a case has a seed"))
+}
+
 /// Runs one scenario, and reports its first case in full and the others briefly.
 #[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the closing line")]
 fn report_in_full(
@@ -238,23 +265,14 @@ fn report_in_full(
     for case in cases {
         let variant = case.variant.as_deref();
         let started = Instant::now();
-        let run = if args.twice || args.trace.is_some() { run_traced } else { run_one };
-        let mut trials = case.seeds.clone().map(|seed| run(&case.plan, variant, seed));
-        let is_shown = |(it, _): &RecordedRun| {
-            it.trial.seed == *case.seeds.end() || Exit::of_trial(&it.trial) != Exit::AsExpected
-        };
-        let (report, sent) = trials.find(is_shown).expect("a case has a seed");
-        let mut own_exit = Exit::of_trial(&report.trial);
-        if report.trial.seed > *case.seeds.start() && own_exit != Exit::AsExpected {
-            streams.print(&format!(
-                "Seeds {} to {} passed.\n",
-                case.seeds.start(),
-                report.trial.seed - 1
-            ))?;
+        let (mut tally, (mut report, sent)) = run_case(args, case);
+        let (first, last) = case.seeds.clone().into_inner();
+        if report.trial.seed > first && tally.failed > 0 {
+            streams.print(&format!("Seeds {first} to {} passed.\n", report.trial.seed - 1))?;
         }
-        let mut tally = Tally::new(Arc::clone(&case.plan), case.variant.clone());
-        tally.is_exploratory = true;
         tally.wall = started.elapsed();
+        let repetition = args.twice.then(|| repeat(case, &report.trial, &mut tally));
+        tally.conclude(&mut report);
         if args.logs {
             streams.print(&logs(&report.trial))?;
         }
@@ -274,19 +292,23 @@ fn report_in_full(
                 args.query.as_deref(),
             )))?;
         }
-        if args.twice {
-            own_exit = own_exit.worst(repeat(case, &report.trial, &mut tally, streams)?);
+        if let Some(repetition) = repetition {
+            streams.print(&layout.finish(repetition))?;
             notices.merge(tally.notices.clone());
         }
-        if report.trial.seed > *case.seeds.start() && own_exit == Exit::AsExpected {
+        let own_exit = Exit::of_tally(&tally);
+        if first < last && tally.failed == 0 {
             // The title of a finding that is fixed still says what went wrong.
-            let (first, last) = case.seeds.clone().into_inner();
-            let verdict = Tone::Good.paint(&format!("PASS  on seeds {first} to {last}"));
-            streams.print(&layout.finish(format!("\n{verdict}\n")))?;
+            let verdict = match tally.passed() {
+                true => Tone::Good.paint(&format!("PASS  on seeds {first} to {last}")),
+                false => Tone::Bad.paint(&format!("FAIL  on seeds {first} to {last}")),
+            };
+            let coverage = tally.coverage().into_iter().filter(|_| tally.is_sweep_of_faults());
+            let coverage: String = coverage.map(|line| fit(&line, layout.width)).collect();
+            streams.print(&layout.finish(format!("\n{verdict}\n{coverage}")))?;
         }
         exit = exit.worst(own_exit);
         if args.junit.is_some() {
-            tally.add_report(&report);
             let mut first_failure = FirstFailure::default();
             first_failure.add(&report, &layout);
             junit.add(&CaseResult {
@@ -302,7 +324,7 @@ fn report_in_full(
     if let Some(takeaway) = &loaded.scenario.takeaway {
         streams.print(&retrial_report::takeaway(takeaway, &layout))?;
     }
-    let shown: Vec<&Trial> = ran.iter().map(|(report, _)| &report.trial).collect();
+    let shown: Vec<_> = ran.iter().map(|(report, _)| report).collect();
     streams.print(&closing(&shown, notices, &loaded.origin, began.elapsed(), &layout))?;
     write_files(args, loaded, &ran)?;
     if let Some(file) = &args.junit {
@@ -326,20 +348,12 @@ fn write_files(args: &Run, loaded: &Loaded, ran: &[RecordedRun]) -> anyhow::Resu
     Ok(())
 }
 
-/// Runs a case again and compares the traces.
-fn repeat(
-    case: &Case,
-    first: &Trial,
-    tally: &mut Tally,
-    streams: &mut Streams,
-) -> anyhow::Result<Exit> {
+/// Runs a case again, and returns the line that compares the traces.
+fn repeat(case: &Case, first: &Trial, tally: &mut Tally) -> String {
     let (again, _) = retrial_trial::run_traced(&case.plan, case.variant.as_deref(), first.seed);
     let Some(difference) = difference(first, &again) else {
-        streams.print(&format!("    twice: the same trace, {}\n", first.digest()))?;
-        return Ok(Exit::AsExpected);
+        return format!("    twice: the same trace, {}\n", first.digest());
     };
     tally.record_difference(first.seed, &first.digest(), &again.digest());
-    let text = format!("    ✗ not deterministic: {difference}\n");
-    streams.print(&streams.layout().finish(text))?;
-    Ok(Exit::NotDeterministic)
+    format!("    ✗ not deterministic: {difference}\n")
 }

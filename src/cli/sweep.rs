@@ -11,7 +11,7 @@ use anyhow::{Context, bail};
 use retrial_plan::Plan;
 use retrial_report::{
     Layout, Origin, Report, Tally, count, finished_line, logs, printed_lines, run_lines,
-    sweep_holds, sweep_line, sweep_summary, write_trace,
+    sweep_coverage, sweep_holds, sweep_line, sweep_summary, write_trace,
 };
 use retrial_trial::Job;
 use retrial_types::SortedMap;
@@ -34,6 +34,14 @@ pub(super) struct Case {
 impl Case {
     fn seeds(&self) -> u64 {
         (self.seeds.end() - self.seeds.start()).saturating_add(1)
+    }
+
+    /// Returns its empty result. The arguments are those of [`Options`].
+    pub(super) fn tally(&self, is_exploratory: bool, repeats_seed: bool) -> Tally {
+        let mut tally = Tally::new(Arc::clone(&self.plan), self.variant.clone());
+        tally.is_exploratory = is_exploratory;
+        tally.is_repetition = repeats_seed && self.seeds() == 1;
+        tally
     }
 }
 
@@ -82,6 +90,8 @@ pub(super) struct Options {
     pub shows_holds: bool,
     /// True if a case may pass without expectations.
     pub is_exploratory: bool,
+    /// True if a case with a single seed is a repetition, and not a test.
+    pub repeats_seed: bool,
 }
 
 /// Returns the value of `--jobs`, or else the number of cores.
@@ -242,7 +252,7 @@ impl<'s, 'io> Collector<'s, 'io> {
         progress: Progress,
     ) -> Self {
         let cases = cases.into_iter().map(|case| CaseProgress {
-            tally: Tally::new(case.plan, case.variant),
+            tally: case.tally(options.is_exploratory, options.repeats_seed),
             origin: case.origin,
             seeds: case.seeds,
             first_failure: FirstFailure::default(),
@@ -250,7 +260,6 @@ impl<'s, 'io> Collector<'s, 'io> {
             digests: SortedMap::new(),
         });
         let mut cases: Vec<_> = cases.collect();
-        cases.iter_mut().for_each(|case| case.tally.is_exploratory = options.is_exploratory);
         for position in &positions {
             cases[position.case].left += 1;
         }
@@ -326,6 +335,9 @@ impl<'s, 'io> Collector<'s, 'io> {
                 text.push_str(&sweep_line(&case.tally, &self.layout));
                 if self.options.shows_holds {
                     text.push_str(&sweep_holds(&case.tally, &self.layout));
+                }
+                if self.options.shows_holds || case.tally.has_chaos() {
+                    text.push_str(&sweep_coverage(&case.tally, &self.layout));
                 }
             }
             self.next += 1;

@@ -7,20 +7,18 @@ use std::{borrow::Cow, io::Write as _, sync::Arc};
 use proptest::strategy::Strategy;
 use retrial_env::Lock;
 use retrial_history::{Event, Loss, MachineEvent};
-use retrial_report::{Tally, as_expected, difference};
+use retrial_report::difference;
 use retrial_scenario::{Scenario, to_toml};
 use retrial_search::{Anomaly, Find, Hunt, SearchSpace, Shard, Shrunk, Summary, campaign};
 use retrial_search::{shrink, shrink_steps, unexpected};
 use retrial_trial::{Job, sweep};
-use retrial_verdicts::{Trial, Verdict};
+use retrial_verdicts::Trial;
 
 use super::environment::{self, Test, threads};
-use super::{run::Run, sim::Sim};
+use super::{run::Run, sim::Sim, tallies::Tallies};
 
 /// The number of seeds whose plans are in memory at once.
 const BATCH: usize = 512;
-
-const NO_HIT: &str = "Inject it while records are in progress, or use `chaos` without a window.";
 
 const NOT_DETERMINISTIC: &str = "\
 help: code in a trial must not depend on anything outside of it. Use
@@ -46,36 +44,15 @@ impl Sim {
     /// Runs these seeds on all cores, after those that have failed before. A file's variants run too.
     ///
     /// # Panics
-    /// If an expectation is not met, if there is none, if code in a trial panics, or if a repeated trial differs.
+    /// If an expectation is not met, if there is none, if code in a trial panics, if a client crashes without end or never
+    /// commits, if no fault meets any work on any of several seeds, or if a repeated trial differs.
     #[track_caller]
     pub fn check(&self, seeds: impl RangeBounds<u64>) -> Stats {
-        let (scenario, seeds) = (self.scenario(), environment::seeds(seeds));
-        let tallies = jobs(&scenario, 0).map(|job| Tally::new(job.plan, job.variant));
-        let tallies = Lock::new(Vec::from_iter(tallies));
-        let is_hit = Lock::new(scenario.plan.expectations.is_empty() || !self.has_faults());
-        let count = |variant: usize, trial: &Trial| {
-            tallies.lock()[variant].add(trial);
-            *is_hit.lock() |= trial.expectation_results.iter().any(|result| {
-                !matches!(&result.verdict, Some(Verdict::Holds { under, .. }) if under.survived.is_empty())
-            });
-        };
-        let stats = check(seeds, &|_| Cow::Borrowed(self), Some(&scenario), &count);
-        if !is_hit.into_inner() {
-            let test = std::thread::current().name().unwrap_or(self.name()).to_owned();
-            // Unlike `eprintln!`, this is shown although the test passes.
-            let _ =
-                writeln!(std::io::stderr(), "warning: in {test}, no fault hit any work. {NO_HIT}");
-        }
-        for tally in tallies.into_inner() {
-            for (rate, met, is_enough) in tally.rates() {
-                assert!(is_enough, "{}: {rate}: {met}", self.name());
-            }
-        }
-        stats
+        check(environment::seeds(seeds), &|_| Cow::Borrowed(self), Some(&self.scenario()))
     }
 
     fn failure(&self, trial: &Trial) -> Option<Find> {
-        if as_expected(trial) {
+        if trial.passed() {
             return self.false_predicates(trial).next();
         }
         let violation =
@@ -104,7 +81,7 @@ impl Sim {
                 if has_code { NOT_DETERMINISTIC } else { "" }
             );
         }
-        if !as_expected(&trial) {
+        if !trial.passed() {
             return explain(trial, find);
         }
         let is_same = |other: &Find| other.what == find.what;
@@ -136,12 +113,7 @@ fn uses_runtime(panic: &str) -> bool {
 /// ```
 #[track_caller]
 pub fn check_strategy(plans: impl Strategy<Value = Sim>, seeds: impl RangeBounds<u64>) -> Stats {
-    check(
-        environment::seeds(seeds),
-        &|seed| Cow::Owned(campaign::draw(&plans, seed)),
-        None,
-        &|_, _| {},
-    )
+    check(environment::seeds(seeds), &|seed| Cow::Owned(campaign::draw(&plans, seed)), None)
 }
 
 fn jobs(scenario: &Scenario, seed: u64) -> impl Iterator<Item = Job> {
@@ -151,38 +123,38 @@ fn jobs(scenario: &Scenario, seed: u64) -> impl Iterator<Item = Job> {
     all.map(move |(variant, plan)| Job { plan: Arc::clone(plan), variant, seed })
 }
 
-/// `common` is the scenario of all seeds, if they have one. `count` gets each trial with the index of its variant.
+/// `common` is the scenario of all seeds, if they have one.
 #[track_caller]
 fn check<'a>(
     seeds: RangeInclusive<u64>,
     sim_of: &dyn Fn(u64) -> Cow<'a, Sim>,
     common: Option<&Scenario>,
-    count: &(dyn Fn(usize, &Trial) + Sync),
 ) -> Stats {
     let test = Test::current();
     let (regressions, first_seed) = (test.regressions(), *seeds.start());
     let others = seeds.filter(|seed| !regressions.contains(seed));
     let mut seeds = regressions.iter().copied().chain(others).peekable();
     let stats = Lock::new(Stats::default());
+    let tallies = Lock::new(Tallies::default());
     while seeds.peek().is_some() {
         let sims: Vec<_> = seeds.by_ref().take(BATCH).map(|seed| (seed, sim_of(seed))).collect();
         let mut cases = Vec::new();
         for (seed, sim) in &sims {
             let scenario = common.map_or_else(|| Cow::Owned(sim.scenario()), Cow::Borrowed);
-            for (variant, job) in jobs(&scenario, *seed).enumerate() {
+            for job in jobs(&scenario, *seed) {
                 let can_fail = !(job.plan.expectations.is_empty() && sim.predicates.is_empty());
                 assert!(can_fail, "{} expects nothing: call `expect` or `expect_that`", sim.name());
-                cases.push((cases.len(), sim, variant, job));
+                cases.push((cases.len(), sim, job));
             }
         }
         // Only cases after a failure are skipped, so the first failure does not depend on the threads.
         let first: Lock<Option<(usize, Trial, Find)>> = Lock::default();
-        let run = |(index, sim, variant, job): &(usize, &Cow<'a, Sim>, usize, Job)| {
+        let run = |(index, sim, job): &(usize, &Cow<'a, Sim>, Job)| {
             if first.lock().as_ref().is_some_and(|(failed, ..)| failed < index) {
                 return;
             }
             let trial = job.run();
-            count(*variant, &trial);
+            tallies.lock().add(job, &trial);
             stats.lock().trials += 1;
             stats.lock().with_faults += u64::from(trial.history.events.iter().any(is_fault));
             if let Some(find) = sim.failure(&trial).or_else(|| repeat(job, &trial, first_seed)) {
@@ -193,7 +165,7 @@ fn check<'a>(
         };
         sweep(&cases, threads(), run, |_, ()| {});
         if let Some((index, trial, find)) = first.into_inner() {
-            let (_, sim, _, job) = &cases[index];
+            let (_, sim, job) = &cases[index];
             let variant =
                 job.variant.as_ref().map(|id| format!(", variant {id}")).unwrap_or_default();
             test.fail(
@@ -202,6 +174,7 @@ fn check<'a>(
             );
         }
     }
+    tallies.into_inner().conclude(&test);
     stats.into_inner()
 }
 

@@ -39,6 +39,11 @@ pub fn seeds(default: impl RangeBounds<u64>) -> RangeInclusive<u64> {
         .expect("expected at least one seed and an end, as in 0..1000")
 }
 
+/// True if a variable selects one seed, in order to repeat it.
+pub(super) fn is_single_seed() -> bool {
+    selected().is_some_and(|seeds| seeds.start() == seeds.end())
+}
+
 fn inclusive(range: impl RangeBounds<u64>) -> Option<RangeInclusive<u64>> {
     let first = match range.start_bound() {
         Bound::Included(first) => *first,
@@ -79,6 +84,10 @@ impl Test {
         Test { name: thread::current().name().filter(|name| *name != "main").map(Into::into) }
     }
 
+    pub fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
     fn file(&self) -> Option<PathBuf> {
         let name = self.name.as_ref()?.replace("::", ".").replace(['/', '\\'], ".");
         let package = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR")?);
@@ -96,6 +105,14 @@ impl Test {
             })
         });
         seeds.collect()
+    }
+
+    /// Panics with a failure that only all seeds together show, and with the command that repeats it.
+    #[track_caller]
+    pub fn fail_sweep(&self, report: &str) -> ! {
+        let seeds = selected().map(|it| format!("RETRIAL_SEEDS={}..={} ", it.start(), it.end()));
+        let (seeds, name) = (seeds.unwrap_or_default(), self.name().unwrap_or_default());
+        panic!("{report}\n\nreproduce  {seeds}cargo test {name}")
     }
 
     /// Remembers the seed, and panics with the report and the command that repeats it.

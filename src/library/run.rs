@@ -19,10 +19,10 @@ impl Run {
         self.0.digest()
     }
 
-    /// True if it ran to its end, fired all steps, and met each [`expect`](crate::Sim::expect). It does not evaluate those of
+    /// True if it ran to its end, all of its steps and clients took effect, and it met each [`expect`](crate::Sim::expect). It does not evaluate those of
     /// [`expect_that`](crate::Sim::expect_that).
     pub fn is_as_expected(&self) -> bool {
-        retrial_report::as_expected(&self.0)
+        self.0.passed()
     }
 
     /// Returns its history: every send, append, poll, commit and fault, in order.

@@ -2,7 +2,9 @@
 
 use std::{fmt, fs, ops::RangeInclusive, path::Path, sync::Arc, time::Duration};
 
-use retrial_plan::{ChaosFault as Fault, ChaosPlan, Code, Guarantee, NodeRef, Plan, Span, Trigger};
+use retrial_plan::{
+    Action, ChaosFault as Fault, ChaosPlan, Code, Guarantee, NodeRef, Plan, Span, Trigger,
+};
 use retrial_scenario::{Scenario, to_toml};
 use retrial_trial::run_trial;
 use retrial_trial::user::{Main, Member, Producer, Result};
@@ -183,9 +185,10 @@ impl Sim {
         self.with_code::<Producer>(producer, Box::new(move |producer| Box::pin(main(producer))))
     }
 
-    /// Injects faults of these kinds into brokers and members, at moments at which work is half done. The seed chooses them.
+    /// Injects faults of these kinds into brokers, producers and members, at moments at which work is half done. The seed chooses
+    /// them, their durations around the plan's timeouts, and the pace of a producer that has neither code nor `every`.
     ///
-    /// To include a producer, list the machines: `set("chaos.nodes", "['shop', 'b1']")`.
+    /// To choose among fewer machines, list them: `set("chaos.nodes", "['billing/1', 'b1']")`.
     pub fn chaos(mut self, faults: impl IntoIterator<Item = Fault>) -> Sim {
         self.chaos.extend(faults);
         let all = json!(self.chaos);
@@ -254,10 +257,6 @@ impl Sim {
         }
     }
 
-    pub(super) fn has_faults(&self) -> bool {
-        !(self.chaos.is_empty() && self.faults.is_empty())
-    }
-
     fn tables(&self) -> toml::Table {
         self.text.parse().unwrap_or_else(|error| panic!("{}: {error}", self.file))
     }
@@ -282,8 +281,9 @@ impl Sim {
         let complete = |mut scenario: Scenario| {
             let variants = scenario.variants.iter_mut().map(|variant| &mut variant.plan);
             for plan in variants.chain([&mut scenario.plan]).map(Arc::make_mut) {
-                self.add_faults(plan)?;
                 self.add_code(plan)?;
+                self.add_faults(plan)?;
+                check_code(plan)?;
             }
             Ok(scenario)
         };
@@ -299,6 +299,9 @@ impl Sim {
     }
 
     fn add_faults(&self, plan: &mut Plan) -> Result<(), String> {
+        if let Some(chaos) = &mut plan.chaos {
+            chaos.keeps_input = !self.predicates.is_empty();
+        }
         for ((at, fault, target, duration), number) in self.faults.iter().zip(1..) {
             let node: NodeRef =
                 serde_json::from_value(json!(target)).map_err(|error| error.to_string())?;
@@ -332,6 +335,37 @@ impl Sim {
             plan.code.insert(name.clone(), code.clone());
         }
         Ok(())
+    }
+}
+
+/// Rejects what only Retrial's own applications obey, and would therefore have no effect on the user's code.
+fn check_code(plan: &Plan) -> Result<(), String> {
+    let has_code = |node: &str| {
+        plan.code.contains_key(plan.group_of(node).map_or(node, |(group, _)| group.as_str()))
+    };
+    for (index, step) in plan.steps.iter().enumerate() {
+        let node = match &step.action {
+            Action::Send { actor, .. } => actor.clone(),
+            Action::Stall { node, .. } | Action::Throw { node } => node.to_string(),
+            _ => continue,
+        };
+        if has_code(&node) {
+            let step = format!("step {} ({})", step.name(index), step.action);
+            return Err(format!("{step} does not apply to your own code: do that in the code"));
+        }
+    }
+    let mut poisoned = plan.groups.iter().filter(|(_, group)| !group.app.fails_on.is_empty());
+    if let Some((name, _)) = poisoned.find(|(name, _)| has_code(name)) {
+        return Err(format!("`fails-on` does not apply to the code of {name}: fail in the code"));
+    }
+    let Some(chaos) = plan.chaos.as_ref().filter(|_| !plan.code.is_empty()) else { return Ok(()) };
+    let is_default = chaos.faults == ChaosPlan::default().faults;
+    match chaos.faults.iter().find(|fault| !is_default && chaos.targets(**fault, plan).is_empty()) {
+        Some(fault) => Err(format!(
+            "the fault {fault:?} does not apply to `producer_code`: send such records from your \
+             code, or add a producer without code"
+        )),
+        None => Ok(()),
     }
 }
 

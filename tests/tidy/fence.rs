@@ -172,6 +172,7 @@ fn model_rule(source: &Source) -> Vec<Violation> {
 fn runner_rule(source: &Source) -> Vec<Violation> {
     let triggers = [
         "src/testbed/trial/watch",
+        "src/testbed/trial/runner/chaos/moments",
         "src/testbed/trial/acts",
         "src/testbed/trial/nemesis/board",
         "src/programs/host/machine",

@@ -45,17 +45,17 @@ fn tally(trials: &[Trial]) -> Tally {
 
 #[test]
 fn a_trial_ends_with_the_documented_code() {
-    assert_eq!(Exit::of_trial(&passed()).code(), 0);
-    assert_eq!(Exit::of_trial(&unmet()).code(), 1);
-    assert_eq!(Exit::of_trial(&stuck()).code(), 4);
-    assert_eq!(Exit::of_trial(&crashed()).code(), 101);
+    assert_eq!(Exit::of_tally(&tally(&[passed()])).code(), 0);
+    assert_eq!(Exit::of_tally(&tally(&[unmet()])).code(), 1);
+    assert_eq!(Exit::of_tally(&tally(&[stuck()])).code(), 4);
+    assert_eq!(Exit::of_tally(&tally(&[crashed()])).code(), 101);
 }
 
 #[test]
 fn a_step_that_never_fired_is_not_as_expected() {
     let mut trial = passed();
     trial.unfired = vec![UnfiredStep { step: 0, progress: "0 of 1".to_owned() }];
-    assert_eq!(Exit::of_trial(&trial), Exit::NotAsExpected);
+    assert_eq!(Exit::of_tally(&tally(&[trial])), Exit::NotAsExpected);
 }
 
 #[test]

@@ -43,8 +43,10 @@ fn all_lessons_pass_and_the_exercise_runs_only_if_it_is_named() {
 fn an_exercise_is_solved_only_on_all_seeds_and_only_with_what_it_permits() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("mine.scenario.toml");
-    let text = text_of("../../scenarios/exercises/e01-lose-no-order.scenario.toml".as_ref());
-    scenarios::write(&file, &text).unwrap();
+    // Half of its solution passes on some seeds.
+    let text = text_of("../../scenarios/exercises/e09-charge-once.scenario.toml".as_ref());
+    scenarios::write(&file, &text.replace(r#""commit", "process""#, r#""process", "commit""#))
+        .unwrap();
     let run = |path: &Path, flag: &str| retrial(&["run", path.to_str().unwrap(), flag]);
     let lucky = (1..=20).find(|seed| run(&file, &format!("--seed={seed}")).0 == Exit::AsExpected);
     for path in [dir.path(), &file] {
@@ -53,7 +55,7 @@ fn an_exercise_is_solved_only_on_all_seeds_and_only_with_what_it_permits() {
     let (exit, _, err) = run(&file, "--set=producers.shop.records=1");
     assert_eq!(exit, Exit::BadInput);
     assert_has(&err, &["You may change only groups.billing.app.loop"]);
-    let (exit, out, _) = run(&file, "--set=groups.billing.app.loop=['poll', 'process', 'commit']");
+    let (exit, out, _) = run(&file, "--set=groups.billing.app.effect=upsert");
     assert_eq!(exit, Exit::AsExpected);
     assert_has(&out, &["Solved, on 20 seeds."]);
 }

@@ -170,6 +170,8 @@ impl Finding {
                 .into();
         }
         (plan.run.seed, plan.run.trials) = (*seed, Some(self.rate.seeds()));
+        // The fault has caused the finding, even if it came while the program was idle.
+        plan.run.faults_may_miss = true;
         plan
     }
 

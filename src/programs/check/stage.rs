@@ -375,7 +375,7 @@ pub(crate) fn capacity(plan: &Plan) -> u64 {
 /// Says why its input has to be sent as the scenario says.
 pub(crate) fn paced(plan: &Plan, serial: Serial) -> Result<Plan, &'static str> {
     let producers = || plan.producers.values().filter(|it| !it.is_program());
-    let schedules = producers().map(|it| (&it.start, it.records, it.every));
+    let schedules = producers().map(|it| (&it.start, it.records, it.interval()));
     let schedules: Vec<_> = schedules
         .chain(plan.callers.values().map(|it| (&it.start, it.requests, it.every)))
         .collect();

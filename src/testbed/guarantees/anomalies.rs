@@ -86,7 +86,8 @@ macro_rules! anomalies {
 
 anomalies! {
     /// A required record was not completed. `effect` is the index of the first effect that is missing.
-    Unprocessed { record: Required<'a>, measure: Measure, effect: usize }
+    /// It is stalled, and not lost, if it waits in the log and the group has not passed it.
+    Unprocessed { record: Required<'a>, measure: Measure, effect: usize, is_stalled: bool }
     /// The record at one offset was completed twice, by these two events.
     Repeated { record: SeenRecord<'a>, measure: Measure, done: [EventId; 2] }
     /// A request that was accepted, or that has another of its effects, lacks this one.
@@ -157,6 +158,8 @@ anomalies! {
     KeySplit { key: &'a str, home: &'a StoredRecord<'a>, other: &'a StoredRecord<'a> }
     /// The send failed at this event.
     SendFailed { record: &'a RecordId, event: &'a Event, error: &'a Failure }
+    /// The client took the record for written at this event, because of `acks=0`, and no log has had it.
+    NeverAppended { record: &'a RecordId, event: &'a Event }
     /// The program ended at this event while the record was still buffered in its client.
     NeverSent { record: &'a RecordId, sent: EventId, end: &'a Event }
     /// A transaction with these records was aborted, although its program had not requested that.

@@ -6,6 +6,7 @@ use retrial_history::{Event, EventId, Question, RecordId, Setup};
 use retrial_model::{Effect, HiddenWork, MissingFinalState, Model};
 use retrial_plan::Exemption;
 use retrial_types::TopicPartition;
+use rustc_hash::FxHashSet as HashSet;
 
 use crate::anomalies::{Anomalies, Place};
 
@@ -88,6 +89,8 @@ pub struct Check<'a> {
     pub checked: u64,
     /// The items that were excluded instead.
     pub excluded: Vec<Exclusion>,
+    /// The records that were examined, by producer and number. It is `None` unless the guarantee is one of each record.
+    pub(crate) covered: Option<HashSet<(&'a str, u64)>>,
     /// None of the lists is empty.
     anomalies: Vec<Anomalies<'a>>,
     unknown: Option<Unknown<'a>>,
@@ -141,6 +144,19 @@ impl<'a> Check<'a> {
     pub(crate) fn examine<T>(&mut self, subject: Result<T, Exclusion>) -> Option<T> {
         self.checked += u64::from(subject.is_ok());
         subject.map_err(|exclusion| self.exclude(exclusion)).ok()
+    }
+
+    /// Notes that the verdict covers a record, with all of its attempts.
+    pub(crate) fn cover(&mut self, record: &'a RecordId) {
+        self.covered.get_or_insert_default().insert((&record.producer, record.number));
+    }
+
+    /// Counts these records as examined and covered.
+    pub(crate) fn examine_records(&mut self, records: impl Iterator<Item = &'a RecordId>) {
+        for record in records {
+            self.checked += 1;
+            self.cover(record);
+        }
     }
 
     pub(crate) fn exclude(&mut self, exclusion: Exclusion) {

@@ -127,7 +127,15 @@ impl<'a> Commits<'a> {
             Fate::Deleted(event) => Some((event, Exemption::DeletedByPolicy)),
             fate => fate.loss().map(|event| (event, Exemption::LostByKafka)),
         };
-        let (event, exemption) = cleaning.into_iter().chain(removal).min()?;
+        // A diverged replica can bring back a record later, whose offset another had at the time of the commit.
+        let logs = model.stored.logs(record.partition).iter();
+        let rivals = logs.flat_map(|log| log.between(record.offset, record.offset + 1));
+        let replaced = rivals.filter(|rival| {
+            rival.replaces == Some(record.since)
+                && rival.fate.loss().is_none_or(|lost| lost > commit.event)
+        });
+        let replaced = replaced.map(|rival| (rival.since, Exemption::LostByKafka));
+        let (event, exemption) = cleaning.into_iter().chain(removal).chain(replaced).min()?;
         let starts = model.positions_in(group, record.partition, timeline);
         let own = starts.filter(|start| *start.node == *commit.member && start.id < commit.event);
         let reading = own.last().map(|start| start.id).unwrap_or_default()..commit.event;

@@ -1,6 +1,7 @@
 //! Delivery guarantees: how many times a group completes each record.
 //!
-//! The unit is a *piece of work*: a record, together with its copies in the log and in retry topics. It is *completed*
+//! The unit is a *piece of work*: a record, together with its copies in the log and in retry topics, and with the records that
+//! a group upstream has sent for the same piece of its own work. It is *completed*
 //! when it has all required effects, or an alternative effect. An output record counts as one effect for each committed
 //! copy in its log.
 
@@ -12,7 +13,7 @@ use retrial_plan::{EffectKind, Exemption};
 
 use crate::anomalies::{CopyRepeated, Measure, Repeated, Survival, Unprocessed};
 use crate::check::{Check, Exclusion, Unknown};
-use crate::required;
+use crate::{progress, required};
 
 fn sink(model: &Model<'_>, group: &str) -> EffectKind {
     model.history.setup.groups.get(group).map_or(EffectKind::None, |group| group.effect)
@@ -22,7 +23,7 @@ fn sink(model: &Model<'_>, group: &str) -> EffectKind {
 /// acknowledged record.
 ///
 /// *Examines* and *excludes* as [`required::records`] says. A record that Kafka lost before the group completed it is a
-/// violation. A real program's processing is observed only through its effects, so an aborted or lost output does not
+/// violation, and so is one that still waits in the log, which is reported as stalled. A real program's processing is observed only through its effects, so an aborted or lost output does not
 /// count as processing. If the trial stopped waiting for the group, records that it could still have completed are
 /// unknown. So are the records that a real producer could still have sent, and one that was compacted after its member had gone on
 /// to a later record without finishing it.
@@ -74,6 +75,7 @@ fn all_done<'a>(
         });
         let Some(record) = check.examine(record) else { continue };
         let acked = record.acked;
+        check.cover(acked.record);
         let own = model.consumption.entry(group, acked.partition, acked.offset, Some(acked.record));
         let first_missing = |effects: &[EventId]| {
             let all = model.missing_effects(group, (acked.partition, Some(acked.record)), effects);
@@ -86,7 +88,10 @@ fn all_done<'a>(
             works.get(&model.consumption.work_of(group, acked.record)).into_iter().flatten();
         let all: Vec<_> = copies.flat_map(|copy| shown_by.of(copy.entry)).copied().collect();
         let effect = first_missing(&all);
-        missing.extend(effect.map(|effect| Unprocessed { record, measure, effect }));
+        missing.extend(effect.map(|effect| {
+            let is_stalled = progress::waits_in_log(model, group, record.stored);
+            Unprocessed { record, measure, effect, is_stalled }
+        }));
     }
     // The group cannot read on in a partition without a leader, which makes the verdict unknown.
     missing.retain(|Unprocessed { record, .. }| {
@@ -130,6 +135,7 @@ pub(crate) fn at_most_once<'a>(
     for record in model.consumption.seen_by(group) {
         let events = measure.of(record.entry);
         check.checked += u64::from(!events.is_empty());
+        record.entry.record.iter().filter(|_| !events.is_empty()).for_each(|id| check.cover(id));
         let twice = match measure {
             Measure::Processing if model.runs_programs(group) => {
                 let counted = model.repeated_effect(group, &record.entry.effects);

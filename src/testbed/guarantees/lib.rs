@@ -42,6 +42,7 @@ mod required;
 mod shares;
 mod skips;
 mod transactions;
+mod uncovered;
 mod work_order;
 mod writes;
 
@@ -50,3 +51,4 @@ pub use check::{Check, Exclusion, Status, Unknown};
 pub use dispatch::check;
 pub use logs::lost_records;
 pub use required::required_records;
+pub use uncovered::uncovered;

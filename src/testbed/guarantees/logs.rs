@@ -46,8 +46,9 @@ pub(crate) fn acked_records_survive<'a>(model: &'a Model<'a>, of: &'a str) -> Ch
         if let Some(deletion) = model.early_deletion(acked) {
             check.checked += 1;
             early.push(DeletedEarly { acked, deletion });
-        } else if check.examine(is_lost(model, stored)) == Some(true) {
-            lost.push(LostWrite { acked });
+        } else if let Some(is_lost) = check.examine(is_lost(model, stored)) {
+            check.cover(acked.record);
+            lost.extend(is_lost.then_some(LostWrite { acked }));
         }
     }
     check.with(early).with(lost)
@@ -93,6 +94,7 @@ pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
             }
             _ => Ok(retried.or(resent)),
         };
+        check.cover(id);
         let first = check.examine(subject).flatten();
         duplicates.extend(first.map(|first| DuplicateAppend { first, again }));
         earlier.push(again);
@@ -119,8 +121,9 @@ fn possible_resend<'a>(model: &'a Model<'a>, of: &'a str) -> Option<Unknown<'a>>
 
 /// `partition-order`: in each partition, a producer's records are in the order in which they were first sent.
 ///
-/// *Examines* the first copy of every record that was in a log. It also examines each record of a simulated idempotent
-/// producer that is missing from the log: no later record may have been acknowledged before its send failed.
+/// *Examines* the first copy of every send that was in a log with another of its producer. If a simulated producer or the
+/// library's sends a record again, that copy must not follow a later record either. It also examines each record of a
+/// simulated idempotent producer that is missing from the log: no later record may have been acknowledged before its send failed.
 ///
 /// *Does not check* the order between producers, or gaps in a real program's records: the wire does not show when a
 /// client library abandons a record.
@@ -139,12 +142,11 @@ fn in_send_order<'a>(model: &'a Model<'a>, of: &'a str, by_key: bool) -> Check<'
             continue;
         }
         let stream = (partition, &*model.history.event(sent).node, key.filter(|_| by_key));
-        let mut unseen =
-            record.branches().filter(|branch| seen.insert((*branch, partition, id))).peekable();
-        check.checked += u64::from(unseen.peek().is_some());
+        let unseen = record.branches().filter(|branch| seen.insert((*branch, partition, id)));
         let overtaken_by = order.append(unseen.map(|branch| (branch, stream)), sent, record);
         late.extend(overtaken_by.map(|overtaking| AppendedOutOfOrder { late: record, overtaking }));
     }
+    check.examine_records(order.compared().map(|record| record.id));
     check.with(late)
 }
 
@@ -192,17 +194,20 @@ fn sequence_gaps<'a>(model: &'a Model<'a>, of: &'a str) -> Vec<SequenceGap<'a>> 
 /// `key-order`: the records of a key are in one partition of their topic, each producer's in the order in which they
 /// were first sent.
 ///
-/// *Examines* every record with a key that was in a log. *Does not check* the order between producers.
+/// *Examines* every record that was in a log, if its topic has had another with its key. *Does not check* the order between producers.
 pub(crate) fn key_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut homes = HashMap::default();
     let mut split = Vec::new();
+    let mut keys = Order::new();
     for other in appended(model, of) {
         let Some(key) = other.key else { continue };
-        check.checked += 1;
-        let home = *homes.entry((&other.partition.topic, other.generation, key)).or_insert(other);
+        let stream = (&other.partition.topic, other.generation, key);
+        keys.append([stream], (&*other.id.producer, other.id.number), other.id);
+        let home = *homes.entry(stream).or_insert(other);
         split.extend((home.partition != other.partition).then_some(KeySplit { key, home, other }));
     }
+    check.examine_records(keys.compared());
     check.with(split).and(in_send_order(model, of, true))
 }
 

@@ -4,12 +4,24 @@ use std::hash::Hash;
 
 use rustc_hash::FxHashMap as HashMap;
 
-/// The item with the highest rank so far in each stream. Ranks must not decrease within a stream.
-pub(crate) struct Order<Stream, Rank, Item>(HashMap<Stream, (Rank, Item)>);
+/// Items in streams. Ranks must not decrease within a stream.
+pub(crate) struct Order<Stream, Rank, Item> {
+    streams: HashMap<Stream, Top<Rank, Item>>,
+    /// Each item, and whether one of its streams has an item of another rank.
+    items: Vec<(Item, bool)>,
+}
+
+/// The item with the highest rank so far in a stream.
+struct Top<Rank, Item> {
+    rank: Rank,
+    item: Item,
+    /// The indices of the stream's items while they all have one rank; `None` afterwards.
+    alike: Option<Vec<usize>>,
+}
 
 impl<Stream: Eq + Hash, Rank: Ord + Copy, Item: Copy> Order<Stream, Rank, Item> {
     pub(crate) fn new() -> Self {
-        Order(HashMap::default())
+        Order { streams: HashMap::default(), items: Vec::new() }
     }
 
     /// Appends an item to each of its streams: a record is in one for each branch of its log that has it.
@@ -21,15 +33,28 @@ impl<Stream: Eq + Hash, Rank: Ord + Copy, Item: Copy> Order<Stream, Rank, Item> 
         rank: Rank,
         item: Item,
     ) -> Option<Item> {
-        let mut overtaken_by = None;
+        let (index, mut overtaken_by) = (self.items.len(), None);
+        self.items.push((item, false));
         for stream in streams {
-            let highest = self.0.entry(stream).or_insert((rank, item));
-            if rank < highest.0 {
-                overtaken_by.get_or_insert(highest.1);
+            let top = self.streams.entry(stream).or_insert(Top { rank, item, alike: Some(vec![]) });
+            match &mut top.alike {
+                Some(alike) if rank == top.rank => alike.push(index),
+                alike => {
+                    let compared = alike.take().into_iter().flatten().chain([index]);
+                    compared.for_each(|index| self.items[index].1 = true);
+                }
+            }
+            if rank < top.rank {
+                overtaken_by.get_or_insert(top.item);
             } else {
-                *highest = (rank, item);
+                (top.rank, top.item) = (rank, item);
             }
         }
         overtaken_by
+    }
+
+    /// Returns the items that could have been out of order. One that is alone in its streams shows nothing.
+    pub(crate) fn compared(&self) -> impl Iterator<Item = Item> {
+        self.items.iter().filter(|(_, is_compared)| *is_compared).map(|(item, _)| *item)
     }
 }

@@ -75,6 +75,8 @@ fn with_totals<'a>(
         let accepted = model.requests.of(of).filter(|it| it.accepted.is_some()).count();
         let inputs = if is_caller { accepted } else { model.consumption.works(of).len() };
         check.checked = check.checked.max(inputs as u64);
+        // A total does not show to which records it is due.
+        check.covered = None;
     }
     // Such an output would be right without the records, so it is no evidence.
     let is_unchanged = |output: &OutputSetup| {

@@ -192,7 +192,7 @@ fn lost_partition<'a>(
 /// `only-moved-partitions-stop`: in a rebalance, a member revokes only the partitions that it does not keep. The eager
 /// protocol does not guarantee this.
 ///
-/// *Examines* each time that a member acquired a partition that had an owner before. It is a violation if the same
+/// *Examines* each time that a member kept a partition through a rebalance, or acquired one that had an owner before. It is a violation if the same
 /// process had revoked the partition while the coordinator still assigned it to that member, and had stayed in the
 /// group.
 pub(crate) fn only_moved_partitions_stop<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
@@ -203,8 +203,21 @@ pub(crate) fn only_moved_partitions_stop<'a>(model: &'a Model<'a>, group: &'a st
             check.checked += 1;
             needless.extend(needless_revocation(model, group, partition, [pair[0], pair[1]]));
         }
+        check.checked +=
+            ownerships.iter().map(|it| rebalances_within(model, group, it)).sum::<u64>();
     }
     check.with(needless)
+}
+
+/// Returns how many generations the group has begun while a member had a partition without a break.
+fn rebalances_within(model: &Model<'_>, group: &str, ownership: &Ownership<'_>) -> u64 {
+    let Some(timeline) = model.groups.get(group).map(|group| &group.assignments) else { return 0 };
+    let first = timeline.at(ownership.began.id).map(|assignment| assignment.generation);
+    let during = timeline.during(ownership.began.id..).iter();
+    let kept = during.filter(|(event, assignment)| {
+        ownership.includes(*event) && assignment.is_complete && Some(assignment.generation) > first
+    });
+    kept.count() as u64
 }
 
 fn needless_revocation<'a>(

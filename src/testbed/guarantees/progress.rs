@@ -1,7 +1,7 @@
 //! Guarantees about a group's committed offsets, and about its progress to the end of the log.
 
 use retrial_history::{ClientEvent, Event, EventId, GroupChange, OUT_OF_RANGE, PositionReason};
-use retrial_model::{LostCommit, Model};
+use retrial_model::{Fate, LostCommit, Model, StoredRecord};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, TopicPartition};
 
@@ -121,7 +121,7 @@ pub(crate) fn lost_commits<'a>(
 
 /// `lag-drains`: after all faults have ended, the group has committed every readable record of its topics.
 ///
-/// *Examines* the final log of each partition. For a group without a commit, its progress is the offset at which it
+/// *Examines* the final log of each partition that has had a record. For a group without a commit, its progress is the offset at which it
 /// last started. For a share group it is the first record that is not accepted, rejected or archived. If the trial
 /// stopped waiting for the group, any remaining lag makes the verdict unknown.
 ///
@@ -135,7 +135,7 @@ pub(crate) fn lag_drains<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> 
         let mut lagging = Vec::new();
         let topics = model.topics_of(group);
         for (partition, log) in model.logs.iter().filter(|(it, _)| topics.contains(&it.topic.0)) {
-            check.checked += 1;
+            check.checked += u64::from(log.end > Offset(0));
             let reached = reached(model, group, partition).unwrap_or_default();
             let mut left = log.between(reached, log.end).iter().map(|record| record.offset);
             let next = left.find(|offset| model.may_read(group, partition, *offset));
@@ -154,6 +154,14 @@ fn reads_alone(model: &Model<'_>, group: &str) -> bool {
         && model.consumption.group(group).is_some()
         && !decisions
             .any(|(_, change)| matches!(change, MemberJoined { .. } | OffsetsCommitted { .. }))
+}
+
+/// True if the record is in the final log, and the group would come to it if it went on.
+pub(crate) fn waits_in_log(model: &Model<'_>, group: &str, record: &StoredRecord<'_>) -> bool {
+    let (partition, offset) = record.place();
+    record.fate == Fate::Present
+        && reached(model, group, partition) <= Some(offset)
+        && (model.shares.contains_key(group) || !model.has_passed(group, partition, offset))
 }
 
 fn reached(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option<Offset> {

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 
 use retrial_history::{EventId, RecordId, TransactionOutcome};
-use retrial_model::{Fate, Model, ReportedOutcome, Transaction, is_part_of};
+use retrial_model::{Fate, Model, ReportedOutcome, StoredRecord, Transaction, is_part_of};
 use retrial_plan::{Exemption, Reference, Subject};
 use retrial_types::{SortedMap, SortedSet};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
@@ -90,7 +90,7 @@ fn send_failure(model: &Model<'_>, record: &RecordId) -> Option<EventId> {
 
 /// `read-committed`: the group receives no record of a transaction that is aborted or still open.
 ///
-/// *Examines* every delivered record of a transaction. *Does not check* a delivery between the program's request to
+/// *Examines* every delivered record of a transaction, and every aborted one that a `read_committed` group was spared. *Does not check* a delivery between the program's request to
 /// commit and the marker, if the transaction is then committed.
 pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::of_logs(model);
@@ -111,6 +111,15 @@ pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<
         };
         dirty.extend(seen.insert(place).then_some(DirtyRead { poll, record, transaction, state }));
     }
+    let is_spared = |record: &&StoredRecord<'_>| {
+        let timeline = model.partitions.of_replica(record.partition, record.since);
+        record.outcome == Some(TransactionOutcome::Aborted)
+            && model.positions_in(group, record.partition, timeline).next().is_some()
+            && !seen.contains(&record.place())
+    };
+    if model.reads_committed(group) {
+        check.checked += model.stored.all().filter(is_spared).count() as u64;
+    }
     check.with(dirty)
 }
 
@@ -125,7 +134,6 @@ pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Ch
     for record in model.stored.all().filter(|record| Model::matches_partition(record.partition, of))
     {
         let Some(own) = model.transactions.of_record(record.id) else { continue };
-        check.checked += 1;
         let streams =
             record.branches().map(|branch| (record.partition, branch, own.transactional_id));
         let overtaken_by =
@@ -135,6 +143,7 @@ pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Ch
                 .map(|overtaking| TransactionOvertaken { late: (own, record.place()), overtaking }),
         );
     }
+    check.checked = order.compared().count() as u64;
     check.with(late)
 }
 

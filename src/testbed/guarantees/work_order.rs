@@ -22,7 +22,7 @@ struct Done<'a> {
 /// *Examines* the first effect of each kind for every piece of work with a key; in a group without effects, its first
 /// processing. Work that went through a retry topic keeps the offset of its original record. Output records must be in order in
 /// their log, and those of a real program in one partition for each key. An entry of a keyed store must not end with an older
-/// value than it has had. If no key has two records, there is nothing to check.
+/// value than it has had. A record counts as checked only if its partition has another with its key.
 ///
 /// *Does not check* the order of two records that were never in the same log, repetitions (`effect-at-most-once` does),
 /// alternative effects, a key in several partitions (`key-order` does), or outputs without an id.
@@ -71,8 +71,7 @@ pub(crate) fn effects_in_key_order<'a>(
             firsts.dedup_by_key(|done| done.stream);
             all.extend(firsts);
         }
-        let streams: HashSet<_> = all.iter().map(|done| done.stream).collect();
-        if streams.len() == all.len() { Check::default() } else { in_order(model, all, is_program) }
+        in_order(model, all, is_program)
     };
     let by_log = Check::at_checkpoints(all_effects(), |checkpoint| check(checkpoint, true));
     // A simulated member spreads the outputs of a key over all partitions, so their sends must be in order too.
@@ -87,7 +86,7 @@ pub(crate) fn effects_in_key_order<'a>(
 
 /// `processed-in-order`: the records of each partition are finished in offset order.
 ///
-/// *Examines* the first time that a handler finished the record at each offset. *Does not check* repetitions, or the
+/// *Examines* the first time that a handler finished the record at each offset, if it finished another of that partition. *Does not check* repetitions, or the
 /// order of two records that were never in the same log.
 pub(crate) fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let all = model.consumption.seen_by(group).filter_map(|record| {
@@ -111,15 +110,16 @@ fn in_order<'a>(
     let mut order = Order::new();
     let mut late = Vec::new();
     let (mut homes, mut split) = (HashMap::default(), Vec::new());
+    let mut sharing_a_home = Order::new();
     for Done { record, event, stream, output } in all {
         let read = record.entry.delivered.first().copied().unwrap_or(event);
         let id = record.entry.record.as_ref();
         let stored =
             id.and_then(|id| model.stored.seen((record.partition, record.offset), id, read));
         let branches = stored.into_iter().flat_map(|stored| stored.branches());
-        check.checked += 1;
         let output = output.map(|(partition, _)| partition);
         if let Some((key, partition)) = stream.0.zip(output).filter(|_| needs_one_partition) {
+            sharing_a_home.append([(stream, &partition.topic)], event, (record, event));
             let home = *homes.entry((stream, &partition.topic)).or_insert((partition, event));
             split.extend(
                 (home.0 != partition).then_some(OutputsSplit {
@@ -135,13 +135,18 @@ fn in_order<'a>(
             overtaken_by.map(|overtaking| DoneOutOfOrder { late: (record, event), overtaking }),
         );
     }
+    let compared = order.compared().chain(sharing_a_home.compared());
+    let compared: HashMap<_, _> =
+        compared.map(|(it, event)| ((it.partition, it.offset, event), it.entry)).collect();
+    check.checked = compared.len() as u64;
+    compared.values().flat_map(|entry| &entry.record).for_each(|id| check.cover(id));
     check.with(late).with(split)
 }
 
 /// `topic-order`: a group receives each producer's records in the order in which they were first sent, across all
 /// partitions. Kafka does not guarantee this.
 ///
-/// *Examines* the first delivery of every record. *Does not check* the order between producers.
+/// *Examines* the first delivery of every record, if the group received another of its producer. *Does not check* the order between producers.
 pub(crate) fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut order = Order::new();
@@ -149,8 +154,6 @@ pub(crate) fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a>
     let mut late = Vec::new();
     for (poll, delivery, id) in model.delivered_to(group) {
         let Some(sent) = model.first_sent(id).filter(|_| seen.insert(id)) else { continue };
-        check.checked += 1;
-
         let record = Logged { place: (&delivery.partition, delivery.offset), id };
         let overtaken_by = order.append([&*id.producer], sent, record);
         late.extend(overtaken_by.map(|overtaking| DeliveredOutOfOrder {
@@ -159,5 +162,6 @@ pub(crate) fn topic_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a>
             overtaking,
         }));
     }
+    check.examine_records(order.compared().map(|record| record.id));
     check.with(late)
 }

@@ -3,19 +3,20 @@
 use retrial_history::{Event, Outcome, ProgramEvent, RecordId, TransactionOutcome};
 use retrial_model::{Fate, Model, ReportedOutcome, Transaction, machine_of};
 use retrial_plan::Exemption;
-use retrial_types::SortedSet;
+use retrial_types::{Offset, SortedSet};
+use rustc_hash::FxHashSet as HashSet;
 
-use crate::anomalies::{AbortedUnrequested, NeverSent, NotStarted, SendFailed};
+use crate::anomalies::{AbortedUnrequested, NeverAppended, NeverSent, NotStarted, SendFailed};
 use crate::check::{Check, Exclusion, Unknown};
 
-/// `writes-accepted`: every send is acknowledged, and every transaction whose commit the program requests is committed.
+/// `writes-accepted`: every record is acknowledged, and every transaction whose commit the program requests is committed.
 ///
-/// *Examines* every send. It is a violation if the send failed, if the program ended while the record was still in its
-/// client, or if its transaction was aborted without the program requesting it and the record was not sent again. It is
-/// also a violation if the last `initTransactions()` failed. The verdict is unknown if the trial stopped waiting for a
-/// real producer.
+/// *Examines* every record that was sent. Unless another attempt at it was acknowledged, it is a violation if its send failed,
+/// if the program ended while it was still in its client, or if it was sent with `acks=0` and no log has had it. So is a
+/// transaction that was aborted without the program requesting it, if its records were not sent again, and a failure of the
+/// last `initTransactions()`. The verdict is unknown if the trial stopped waiting for a real producer.
 ///
-/// *Excludes* `aborted-by-program` and `append-unconfirmed`.
+/// *Excludes* `acks-zero`, `aborted-by-program` and `append-unconfirmed`.
 ///
 /// *Does not check* records that a real program's client library drops before sending them (skipped sequence numbers
 /// make the verdict unknown), or aborted transactions of group members, which repeat that work.
@@ -24,26 +25,43 @@ pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a
     let all = senders.chain(model.producer_events.keys().copied()).map(|name| &**name);
     let own: SortedSet<&str> = all.filter(|it| machine_of(it) == of).chain([of]).collect();
     let check = Check::default().or_unknown(model.cut_off_program(of).map(Unknown::CutOff));
-    own.into_iter().fold(check, |check, producer| add_producer(model, producer, check))
+    let mut check = own.into_iter().fold(check, |check, name| add_producer(model, name, check));
+    check.checked = check.covered.as_ref().map_or(0, |records| records.len() as u64);
+    check
 }
 
 fn add_producer<'a>(model: &'a Model<'a>, producer: &'a str, mut check: Check<'a>) -> Check<'a> {
-    let mut failed = Vec::new();
-    for event in model.send_ends.iter().copied() {
-        let Some(ProgramEvent::SendEnded { record, outcome, .. }) = event.kind.program() else {
-            continue;
-        };
-        let subject = match outcome {
-            _ if *record.producer != *producer => continue,
-            Outcome::Ok => Ok(None),
+    let ends = model.send_ends.iter().filter_map(|event| match event.kind.program()? {
+        ProgramEvent::SendEnded { record, outcome, offset, .. }
+            if *record.producer == *producer =>
+        {
+            Some((*event, record, outcome, is_unacknowledged(model, record, *offset)))
+        }
+        _ => None,
+    });
+    let accepted = ends.clone().filter(|(_, record, outcome, is_unacknowledged)| {
+        **outcome == Outcome::Ok && !is_unacknowledged && !model.transactions.may_be_aborted(record)
+    });
+    let accepted: HashSet<u64> = accepted.map(|(_, record, ..)| record.number).collect();
+    let (mut failed, mut never_appended) = (Vec::new(), Vec::new());
+    for (event, record, outcome, is_unacknowledged) in ends {
+        match outcome {
+            _ if accepted.contains(&record.number) => {}
+            Outcome::Ok if !is_unacknowledged => {}
+            Outcome::Ok if was_appended(model, record) || model.missing_final_state().is_some() => {
+                check.exclude(Exclusion::of(record, Exemption::AcksZero, event.id));
+                continue;
+            }
+            Outcome::Ok => never_appended.push(NeverAppended { record, event }),
             Outcome::Failed { error } if &*error.name == "TransactionAbortedException" => {
-                Err(Exclusion::of(record, Exemption::AbortedByProgram, event.id))
+                check.exclude(Exclusion::of(record, Exemption::AbortedByProgram, event.id));
+                continue;
             }
             Outcome::Failed { error } | Outcome::Unknown { error } => {
-                Ok(Some(SendFailed { record, event, error }))
+                failed.push(SendFailed { record, event, error });
             }
-        };
-        failed.extend(check.examine(subject).flatten());
+        }
+        check.cover(record);
     }
     let own = model
         .transactions
@@ -59,13 +77,23 @@ fn add_producer<'a>(model: &'a Model<'a>, producer: &'a str, mut check: Check<'a
         (!records.is_empty()).then_some(AbortedUnrequested { transaction, records })
     });
     let aborted = aborted.collect();
-    let left = never_sent(model, producer, &mut check);
+    let left = never_sent(model, producer, &accepted, &mut check);
     let not_started = Vec::from_iter(not_started(model, producer));
-    check.with(failed).with(aborted).with(not_started).with_unfinished(
+    check.with(failed).with(never_appended).with(aborted).with(not_started).with_unfinished(
         model,
         machine_of(producer),
         left,
     )
+}
+
+/// True if the client has not waited for a response, and so knows no offset.
+fn is_unacknowledged(model: &Model<'_>, record: &RecordId, offset: Offset) -> bool {
+    let setup = model.history.setup.producers.get(&record.producer);
+    offset < Offset(0) && setup.is_some_and(|producer| &*producer.acks == "0")
+}
+
+fn was_appended(model: &Model<'_>, record: &RecordId) -> bool {
+    model.stored.copies(record).next().is_some()
 }
 
 fn events_of<'a>(model: &'a Model<'a>, producer: &str) -> &'a [&'a Event] {
@@ -104,11 +132,13 @@ fn not_started<'a>(model: &'a Model<'a>, producer: &str) -> Option<NotStarted<'a
 fn never_sent<'a>(
     model: &'a Model<'a>,
     producer: &str,
+    accepted: &HashSet<u64>,
     check: &mut Check<'a>,
 ) -> Vec<NeverSent<'a>> {
     let mut left: Vec<_> = model.sent.iter().map(|(record, sent)| (*sent, *record)).collect();
     left.retain(|(_, record)| {
         *record.producer == *producer
+            && !accepted.contains(&record.number)
             && !model.has_ended(record)
             && !model.is_logged(record)
             && model.transactions.of_record(record).is_none()

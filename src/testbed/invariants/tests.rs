@@ -187,8 +187,9 @@ fn an_exemption_applies_within_its_scope_and_not_outside() {
 #[test]
 fn every_exemption_of_the_invariants_has_a_case() {
     let own = Exemption::ALL.iter().skip_while(|it| **it != Exemption::UncleanElection);
-    // These cover only violations of guarantees, and have tests of their own.
+    // These cover only violations of guarantees, or need a whole cluster, and have tests of their own.
     let apart = [
+        Exemption::OffsetsTopicGrown,
         Exemption::UpgradeDuringRebalance,
         Exemption::BatchRenumbered,
         Exemption::RegistrationInterrupted,

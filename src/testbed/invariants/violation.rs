@@ -15,6 +15,8 @@ pub struct Violation {
     /// A sentence: `shop#11 was acked at orders-0@11 and is not in the log`.
     pub what: Arc<str>,
     pub records: Vec<RecordAt>,
+    /// Those of the records whose work is not lost: they wait in the log for a group that has stopped.
+    pub stalled: Vec<RecordAt>,
     pub cause: Cause,
     /// The shortest chain of events that shows it, oldest first.
     pub why: Vec<Evidence>,
@@ -22,7 +24,7 @@ pub struct Violation {
     pub context: Vec<Evidence>,
     /// For a real program: what happened to its first record or its requests, oldest first, whatever the cause.
     pub timeline: Vec<Evidence>,
-    /// For a real program: what replaces the usual advice for the cause.
+    /// What replaces the usual advice for the cause, given what the clients and the cluster do already.
     pub own_advice: Option<Advice>,
 }
 
@@ -67,6 +69,7 @@ impl Violation {
             anomaly: anomaly.into(),
             what: what.into(),
             records: Vec::new(),
+            stalled: Vec::new(),
             cause,
             why,
             context: Vec::new(),

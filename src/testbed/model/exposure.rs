@@ -85,7 +85,11 @@ impl<'m> Exposure<'m> {
     /// True if the fault, while it lasted, was in a place on which unfinished work depended.
     pub fn is_hit_by(&self, fault: &Event, kind: FaultKind) -> bool {
         use FaultKind::*;
-        let end = self.model.end_of_fault(fault);
+        let end = match kind {
+            // These are over at once, but what they leave behind meets later work.
+            MovedClock | ForgottenConnections => END,
+            _ => self.model.end_of_fault(fault),
+        };
         let meets = |periods: &Periods| periods.overlap(fault.id, end);
         // Both ends of a link must matter: the isolation of an unrelated client has a broker at the other end.
         let node = machine_of(&fault.node);

@@ -32,6 +32,7 @@ impl<'a> Model<'a> {
         }
         model.stored = model.stored_records();
         model.count_outputs(&outputs);
+        model.link_repetitions(&outputs);
         model.find_unconfirmed();
         model
     }
@@ -374,6 +375,19 @@ impl<'a> Model<'a> {
             self.timelines.consumption.add_output(output, copies);
         }
         self.timelines.requests.count_outputs(|record| self.stored.surviving_copies(record));
+    }
+
+    /// Follows work through its hops. Between two real programs, their contracts have done that, with `Repeats` events.
+    fn link_repetitions(&mut self, outputs: &[Output<'a>]) {
+        let programs = || self.history.setup.groups.values().filter(|group| group.program);
+        let is_between_programs = |output: &Output<'_>| {
+            let mut topics = self.stored.copies(output.record).map(|copy| &copy.partition.topic.0);
+            self.runs_programs(output.group)
+                && topics.any(|topic| programs().any(|group| group.topics.contains(topic)))
+        };
+        let open = outputs.iter().filter(|output| !is_between_programs(output));
+        let open: Vec<_> = open.map(|output| (output, self.kind_of_effect(output.event))).collect();
+        self.timelines.consumption.link_repetitions(&open);
     }
 
     fn find_unconfirmed(&mut self) {

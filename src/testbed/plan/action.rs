@@ -560,6 +560,38 @@ pub enum Target<'a> {
 }
 
 impl Action {
+    /// True if the operator requests it from the cluster, which may reject it.
+    pub fn is_operation(&self) -> bool {
+        use Action::*;
+        matches!(
+            self,
+            CreateTopic { .. }
+                | DeleteTopic { .. }
+                | AddPartitions { .. }
+                | AlterConfig { .. }
+                | Reassign { .. }
+                | CancelReassignment { .. }
+                | ResetOffsets { .. }
+                | DeleteGroup { .. }
+                | DeleteOffsets { .. }
+                | DeleteRecords { .. }
+                | Elect { .. }
+        )
+    }
+
+    /// True if it breaks a machine, a link, a disk, a clock or a handler.
+    pub fn is_fault(&self) -> bool {
+        use Action::*;
+        let is_repair =
+            matches!(self, Restart { .. } | Resume { .. } | Heal { .. } | HealDisk { .. });
+        let is_orderly = matches!(
+            self,
+            Start { .. } | Stop { .. } | Deploy { .. } | AddBroker { .. } | Seek { .. }
+        );
+        let is_load = matches!(self, Send { .. } | Describe | Note);
+        !(is_repair || is_orderly || is_load || self.is_operation())
+    }
+
     /// True if it only marks a moment, or sends planned input.
     pub fn is_routine(&self) -> bool {
         matches!(

@@ -99,9 +99,9 @@ pub struct ProducerPlan {
     pub topic: String,
     /// The number of records to send. With `samples` it may be omitted, to send each of them once.
     pub records: u64,
-    /// The interval between sends.
-    #[serde(default)]
-    pub every: SpanRange,
+    /// The interval between sends. If omitted, there is none, unless `[chaos]` aims at the work: each seed then chooses one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub every: Option<SpanRange>,
     /// The key of each record. {i} expands to the record's number, {i%4} to that number modulo 4, and {uuid} to an id that
     /// is unique to the record; {id} is such an id of nine digits. {pass+2000} is 2000 plus the number of times that all
     /// `samples` have been sent, so consecutive samples can share an id.
@@ -194,7 +194,8 @@ pub struct ProducerApp {
     /// Whether the application waits for the result of each send.
     #[serde(rename = "await")]
     pub await_send: AwaitSend,
-    /// How the application reacts to a failed send.
+    /// How the application reacts to a failed send. With "resend" and without transactions, it also resends after a crash what
+    /// was not acknowledged.
     pub on_error: OnSendError,
     /// How the application exits.
     pub exit: ProducerExit,

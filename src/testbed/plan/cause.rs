@@ -149,6 +149,8 @@ causes! {
         "Set delivery.timeout.ms well above replica.lag.time.max.ms, so that retries outlast a stalled follower.";
     /// The partition had no leader, or its leader did not respond to the client in time.
     NoLeader => "Replicate the partition, and let retries and delivery.timeout.ms outlast a leader election.";
+    /// The controllers had lost their majority, so no leader could be elected and no ISR could shrink.
+    NoQuorum => "Keep a majority of the controllers running and connected: run three or five, on machines of their own.";
     /// The record or its batch exceeds the size limit of the producer, the topic or the broker.
     RecordTooLarge => "Send smaller records, or raise both max.request.size and the topic's max.message.bytes.";
     /// The topic rejects the record: its timestamp is too far from the broker's clock, or it has no key and the topic
@@ -202,6 +204,9 @@ causes! {
     /// The group's committed offset expired because the group had been empty for offsets.retention.minutes. Before
     /// Kafka 2.1, it was enough for the commit to be that old.
     OffsetsExpired => "Set offsets.retention.minutes above the longest time for which the group is down or idle.";
+    /// `__consumer_offsets` got more partitions. A broker that has started since then looks for the group in another one, which
+    /// does not have its offsets.
+    OffsetsTopicGrown => "Add no partitions to __consumer_offsets, or set each group's offsets again after the brokers have restarted.";
     /// Retention or an operator deleted the record before the group had read it.
     DeletedBeforeRead =>
         "Keep records for longer than the group can lag (retention.ms, retention.bytes), and alert on its lag.";

@@ -5,14 +5,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Action, ConfigMap, ElectionType, Irregularity, Links, NodeRef, Plan, Span, SpanRange,
-    SpanShape, Step, Trigger, replicas_of_topics,
+    Action, ConfigMap, ElectionType, Expectation, Irregularity, Links, NodeRef, Plan, Span,
+    SpanRange, SpanShape, Step, Trigger, replicas_of_topics,
 };
 use crate::named;
 
 /// Random faults, injected one at a time. Each seed generates its own sequence, which the timeline shows as steps. Every key
 /// has a default, so an empty table is enough. Without `from` and `until` the faults aim at the work, which costs a further
-/// trial without them.
+/// run without them, and each seed chooses the pace of the producers that have no `every`.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ChaosPlan {
@@ -20,12 +20,14 @@ pub struct ChaosPlan {
     /// fail-lookups. A fault of a topic or of the input chooses among all topics or simulated producers, whatever `nodes` says.
     pub faults: Vec<ChaosFault>,
     /// The machines and clients to choose from: ["b1", "b2", "billing/1"]. If omitted, they are all brokers, controllers,
-    /// members of groups, services and servers.
+    /// producers, members of groups, readers, services and servers. A simulated producer is not killed if a fact or a final state
+    /// is expected, because those count on all of its records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes: Option<Vec<NodeRef>>,
     /// The interval between the end of one fault and the start of the next.
     pub every: SpanRange,
-    /// How long each fault lasts. The default is "200ms..8s", and "20s..30s" for a network partition that is aimed at a leader.
+    /// How long each fault lasts. If omitted, most last for "200ms..8s", and the others end shortly before or after one of the
+    /// victim's timeouts of up to ten minutes: of its session, its polls, its requests, its deliveries or its transactions.
     #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<SpanRange>,
     /// No fault starts before this time. If only `until` is given, it is "0s".
@@ -34,6 +36,12 @@ pub struct ChaosPlan {
     /// No fault starts after this time. If only `from` is given, it is "1m".
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Span>,
+    /// True if a predicate of the library counts on all records of the simulated producers. Not a key of scenario files.
+    #[serde(skip)]
+    pub keeps_input: bool,
+    /// True if the first faults of a seed would have left it too few records to check. Not a key of scenario files.
+    #[serde(skip)]
+    pub spares_producers: bool,
 }
 
 fn millis(min: u64, max: u64) -> SpanRange {
@@ -54,6 +62,8 @@ impl Default for ChaosPlan {
             lasts: None,
             from: None,
             until: None,
+            keeps_input: false,
+            spares_producers: false,
         }
     }
 }
@@ -72,29 +82,39 @@ impl ChaosPlan {
         (self.from.unwrap_or_default(), self.until.unwrap_or(Span::from_millis(60_000)))
     }
 
-    /// Returns how long a fault lasts.
+    /// Returns `for`, or else how long a brief fault lasts.
     pub fn duration(&self) -> SpanRange {
         self.lasts.unwrap_or(millis(200, 8_000))
     }
 
-    /// Returns how long a leader is cut off. The default outlasts the election of a controller and a broker's session.
-    pub fn failover_duration(&self) -> SpanRange {
-        self.lasts.unwrap_or(millis(20_000, 30_000))
+    /// True if the producer must not lose records.
+    pub fn protects(&self, producer: &str, plan: &Plan) -> bool {
+        (self.spares_producers && !plan.runs_program(producer))
+            || (plan.simulates_producer(producer) && self.counts_on_input(plan))
+    }
+
+    /// A guarantee leaves out what was never acknowledged, but any other expectation would miss it.
+    pub fn counts_on_input(&self, plan: &Plan) -> bool {
+        let is_guarantee = |it: &Expectation| matches!(it, Expectation::Guarantee { .. });
+        self.keeps_input || !plan.expectations.iter().all(is_guarantee)
     }
 
     /// Returns the machines among which this kind of fault chooses; empty if it applies to none.
     pub fn targets(&self, fault: ChaosFault, plan: &Plan) -> Vec<NodeRef> {
         if fault.irregularity().is_some() {
-            let simulated = plan.producers.iter().filter(|(_, it)| !it.is_program());
-            return simulated.map(|(name, _)| NodeRef::Name(name.clone())).collect();
+            let simulated = plan.producers.keys().filter(|name| plan.simulates_producer(name));
+            return simulated.cloned().map(NodeRef::Name).collect();
         } else if fault.is_of_topic() {
             return plan.topics.keys().cloned().map(NodeRef::Name).collect();
         }
         let mut nodes = self.nodes.clone().unwrap_or_else(|| {
             let brokers = plan.cluster.broker_names();
             let controllers = plan.cluster.controllers.names().filter(|it| it.starts_with('c'));
+            let producers =
+                plan.producers.keys().filter(|name| !(fault.kills() && self.protects(name, plan)));
             let members = plan.groups.values().flat_map(|group| &group.members);
-            let others = members.chain(plan.services.keys()).chain(plan.servers.keys()).cloned();
+            let clients = producers.chain(members).chain(plan.readers.keys());
+            let others = clients.chain(plan.services.keys()).chain(plan.servers.keys()).cloned();
             brokers.chain(controllers).chain(others).map(NodeRef::Name).collect()
         });
         nodes.retain(|node| fault.applies_to(node, plan));
@@ -227,12 +247,13 @@ fn chain(id: &str, mut trigger: Trigger, actions: Vec<(Span, Action)>) -> Vec<St
             &mut trigger,
             Trigger::After { step: own.clone(), wait: Span::default() },
         );
-        steps.push(Step {
-            id: (index == 0 || index + 1 < count).then_some(own),
-            trigger,
-            action,
-            say: None,
-        });
+        let id = (index == 0 || index + 1 < count).then_some(own);
+        let mut step = Step { id, trigger, action, rejected: None, say: None };
+        // Only the first is the fault that was asked for. An election that follows may well not be needed.
+        if index > 0 {
+            step.allow_rejection();
+        }
+        steps.push(step);
     }
     steps
 }
@@ -254,6 +275,11 @@ impl ChaosFault {
             ChaosFault::Stop => !plan.services.contains_key(&name),
             _ => true,
         }
+    }
+
+    /// True if it ends the victim's process without warning.
+    pub fn kills(self) -> bool {
+        matches!(self, ChaosFault::Crash | ChaosFault::PowerLoss | ChaosFault::Freeze)
     }
 
     fn is_of_topic(self) -> bool {

@@ -23,6 +23,11 @@ impl Plan {
         self.groups.iter().find(|(_, group)| group.members.iter().any(|it| it == member))
     }
 
+    /// True for a producer that runs Retrial's own application, and neither a real program nor the user's code.
+    pub fn simulates_producer(&self, name: &str) -> bool {
+        self.producers.get(name).is_some_and(|it| !it.is_program()) && !self.code.contains_key(name)
+    }
+
     /// Returns the topics that a group consumes: those it lists, or those that match its pattern, including topics that
     /// steps create.
     pub fn topics_of(&self, group: &GroupPlan) -> Vec<String> {

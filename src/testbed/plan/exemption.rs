@@ -155,6 +155,8 @@ exemptions! {
     DeposedLeader { scope: "one partition, while two brokers lead it", source: "KIP-320; KIP-932" }
     /// An operator deleted or reset the group's offsets, or they expired.
     OffsetsRemoved { scope: "one group: the commits before the removal", source: "KIP-211; KIP-229; KIP-496" }
+    /// `__consumer_offsets` has grown, and a restarted broker maps the group to another of its partitions.
+    OffsetsTopicGrown { scope: "one group that has moved, from that restart on", source: "GroupCoordinatorService.partitionFor" }
     /// A delayed OffsetCommit request overwrote a newer offset.
     StaleCommit { scope: "one partition of one group", source: "OffsetMetadataManager.commitOffset" }
     /// A delayed or retried request to delete a share group's offsets arrived after a new member had initialised them again.

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Action, App, CommitEvery, End, Plan, ProducerPlan, Span, Start, Trigger};
+use super::{
+    Action, App, CommitEvery, End, LoopStep, Plan, ProducerPlan, Span, SpanRange, Start, Trigger,
+};
 
 /// The allowance for everything whose duration the plan does not state. With Kafka's defaults a member may wait 305 s
 /// for its group to form, and several such waits may follow each other.
@@ -26,6 +28,8 @@ impl Plan {
         let spare = TIME_TO_SETTLE.saturating_add(self.run.idle_timeout.unwrap_or_default().0);
         let spare = spare.saturating_add(times(crate::GIVES_UP_WITHIN, self.milestones() as u64));
         let spare = spare.saturating_add(times(self.output_delay(), 4 + self.milestones() as u64));
+        let ends = self.steps.iter().filter_map(|step| step.action.end());
+        let spare = ends.fold(spare, |spare, (lasts, _)| spare.saturating_add(lasts.0));
         self.run.limit.unwrap_or_else(|| Span(self.schedule_end().saturating_add(spare)))
     }
 
@@ -62,7 +66,7 @@ impl Plan {
     pub fn longest_pause(&self) -> Duration {
         let records: u64 = self.producers.values().map(|producer| producer.records).sum();
         let producers = self.producers.values().flat_map(|producer| {
-            [Some(producer.every.max.0), producer.app.restart_after.map(|time| time.0)]
+            [Some(producer.interval().max.0), producer.app.restart_after.map(|time| time.0)]
         });
         let groups = self.groups.values().map(|group| &group.app);
         let apps = groups.chain(self.readers.values().map(|reader| &reader.app));
@@ -85,17 +89,29 @@ impl Plan {
 }
 
 impl ProducerPlan {
+    /// Returns the interval between sends.
+    pub fn interval(&self) -> SpanRange {
+        self.every.unwrap_or_default()
+    }
+
     /// Returns the minimum time needed to send all records at the configured interval.
     pub fn shortest_load(&self) -> Duration {
-        times(self.every.min.0, self.records.saturating_sub(1))
+        times(self.interval().min.0, self.records.saturating_sub(1))
     }
 
     fn longest_load(&self) -> Duration {
-        times(self.every.max.0, self.records.saturating_sub(1))
+        times(self.interval().max.0, self.records.saturating_sub(1))
     }
 }
 
 impl App {
+    /// Returns the step with which the loop commits, if it does so at an interval of time.
+    pub fn timed_commit(&self) -> Option<LoopStep> {
+        let is_commit = |step: &LoopStep| matches!(step, LoopStep::Commit | LoopStep::CommitAsync);
+        let step = self.steps.iter().copied().find(is_commit);
+        step.filter(|_| matches!(self.commit_every, Some(CommitEvery::Time(_))))
+    }
+
     fn pauses(&self, records: u64) -> [Option<Duration>; 3] {
         let processes_all = times(self.process.max.0, records);
         let commits = match self.commit_every {

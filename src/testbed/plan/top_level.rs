@@ -169,8 +169,13 @@ pub struct RunPlan {
     /// If true, simulated producers and callers send only what `send` steps ask for.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub paced: bool,
-    /// When the workload and the faults end: at a fixed time, or "quiescent", once nothing is left to do.
+    /// When the workload and the steps end: at a fixed time, or "quiescent", once nothing is left to do. A fault that has
+    /// begun lasts as long as its `for` says in either case, unless `heal` is false and the time is fixed.
     pub end: End,
+    /// If true, a sweep passes although none of its faults has met any work. It is for a scenario that shows a fault to be
+    /// harmless while the clients are idle.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub faults_may_miss: bool,
     /// Whether all faults are repaired and all machines restarted before the trial is checked. If false, the trial ends
     /// with its faults in place, and the logs are not read back.
     #[serde(skip_serializing_if = "Clone::clone")]
@@ -225,6 +230,7 @@ impl Default for RunPlan {
             trials: None,
             paced: false,
             end: End::Quiescent,
+            faults_may_miss: false,
             heal: true,
             limit: None,
             idle_timeout: None,
@@ -238,7 +244,7 @@ impl Default for RunPlan {
     }
 }
 
-/// When the workload and the faults end.
+/// When the workload and the steps end.
 #[derive(Clone, Copy, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub enum End {
@@ -293,8 +299,27 @@ pub struct Step {
     pub id: Option<String>,
     pub trigger: Trigger,
     pub action: Action,
+    /// For an operator's step, such as `reset-offsets`: the error with which Kafka must reject it, such as
+    /// "GroupNotEmptyException", or "maybe" if it may succeed or fail. If omitted, a rejection fails the trial.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejected: Option<String>,
     /// Text that the timeline shows when the step fires.
     pub say: Option<String>,
+}
+
+impl Step {
+    /// The value of `rejected` with which any result is fine.
+    pub const MAYBE: &str = "maybe";
+
+    /// Returns its id, or else `#1` for the step with the index 0.
+    pub fn name(&self, index: usize) -> String {
+        self.id.clone().unwrap_or_else(|| format!("#{}", index + 1))
+    }
+
+    /// Lets Kafka reject it. A generated step cannot know what the faults before it have left.
+    pub fn allow_rejection(&mut self) {
+        self.rejected = self.action.is_operation().then(|| Step::MAYBE.to_owned());
+    }
 }
 
 /// A variable, a header or the end of a command line whose references have been replaced by their values.

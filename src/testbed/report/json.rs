@@ -18,7 +18,7 @@ use super::selection::{Report, ReportedVerdict};
 use super::{
     Charset, Layout, Notices, Origin, Tally,
     advice::{bug, evidence},
-    as_expected, engine, failure_details, printed, summarise, text,
+    engine, failure_details, printed, summarise, text,
 };
 
 /// Version of the format.
@@ -96,6 +96,8 @@ enum What<'a> {
         seed: u64,
         end: String,
         unfired: Vec<String>,
+        /// What else fails it, each with its remedy: a step that Kafka rejected, a client that crashes without end, and so on.
+        problems: Vec<String>,
         events: usize,
         virtual_time: u64,
         digest: String,
@@ -130,6 +132,8 @@ struct VariantLine<'a> {
     passed: bool,
     runs: usize,
     expectations: Vec<ExpectedLine>,
+    /// The number of trials that had each of the situations in which clients go wrong, such as `zombie`.
+    reached: BTreeMap<&'static str, usize>,
     /// The smallest seed that shows the failure. An unmet rate has none.
     seed: Option<u64>,
     /// Why it failed, with the evidence of that seed, as text for people.
@@ -166,6 +170,8 @@ struct ResultLine<'a> {
 struct BasisLine {
     /// The number of items checked.
     checked: u64,
+    /// The number of records that were sent, and about which the verdict says nothing.
+    uncovered: u64,
     /// The kind of item, in the singular: `record`, `commit`.
     unit: &'static str,
     /// The number of survived faults of each kind; 0 for one that lasted for the whole trial.
@@ -193,6 +199,8 @@ struct ViolationLine<'a> {
     what: &'a str,
     cause: String,
     records: Vec<String>,
+    /// Those of the records that are not lost, but wait in the log.
+    stalled: Vec<String>,
     why: Vec<WhyLine<'a>>,
     /// If the cause is a bug: a sentence that names the faulty software.
     bug: Option<&'static str>,
@@ -230,7 +238,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
     for event in &trial.history.events {
         if let Some(TrialEvent::Step { step, .. }) = event.kind.trial() {
             lines.push(What::StepFired {
-                step: text::step_name(&plan.steps[*step], *step),
+                step: plan.steps[*step].name(*step),
                 event: event.id.0,
                 at: event.at,
                 action: plan.steps[*step].action.to_string(),
@@ -242,7 +250,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
         lines.push(expectation(trial, judgement));
     }
     let unfired = trial.unfired.iter().map(|unfired| {
-        let name = text::step_name(&plan.steps[unfired.step], unfired.step);
+        let name = plan.steps[unfired.step].name(unfired.step);
         format!("{name}: {}", unfired.progress)
     });
     if let TrialEnd::SetupFailed { client, what, output } = &trial.end {
@@ -250,12 +258,13 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
     }
     let Notices { escapes, random_addresses, unsupported, stuck } = Notices::of(trial);
     lines.push(What::RunFinished {
-        passed: as_expected(trial),
+        passed: report.passed(),
         finding: summarise(report).join(" "),
         variant,
         seed: trial.seed,
         end: super::verdicts::end(trial).unwrap_or_else(|| "finished".to_owned()),
         unfired: unfired.collect(),
+        problems: report.problems().map(ToString::to_string).collect(),
         events: trial.history.events.len(),
         virtual_time: u64::try_from(trial.virtual_time.as_nanos()).unwrap_or(u64::MAX),
         digest: trial.digest(),
@@ -308,6 +317,7 @@ fn variant_line<'a>(tally: &'a Tally, origin: &Origin) -> VariantLine<'a> {
         passed: tally.passed(),
         runs: tally.runs,
         expectations: expectations.collect(),
+        reached: tally.situations.counts(&tally.plan).collect(),
         seed: tally.evidence.as_ref().map(|(seed, _)| *seed),
         failure,
     }
@@ -351,7 +361,7 @@ fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
     let named =
         |(exemption, count): (&retrial_plan::Exemption, &u64)| (exemption.to_string(), *count);
     match verdict {
-        Verdict::Holds { examined, unit, under, excluded, exclusions, caveat } => {
+        Verdict::Holds { examined, uncovered, unit, under, excluded, exclusions, caveat } => {
             let faults = under.survived.iter();
             let faults = faults.map(|(kind, count)| (kind.to_string().replace(' ', "-"), *count));
             let exclusions = exclusions.iter().map(|exclusion| ExclusionLine {
@@ -361,6 +371,7 @@ fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
             });
             let basis = BasisLine {
                 checked: *examined,
+                uncovered: *uncovered,
                 unit,
                 faults: faults.collect(),
                 faults_missed: under.missed,
@@ -397,6 +408,7 @@ fn violation_line<'a>(trial: &'a Trial, violation: &'a Violation) -> ViolationLi
         what: &violation.what,
         cause: violation.cause.to_string(),
         records: violation.records.iter().map(ToString::to_string).collect(),
+        stalled: violation.stalled.iter().map(ToString::to_string).collect(),
         why: why.collect(),
         bug: bug(trial, violation),
         remedy: violation.advice().remedy,

@@ -37,6 +37,7 @@ mod records;
 mod repeat;
 mod selection;
 mod sentence;
+mod situations;
 mod summary;
 mod sweep;
 mod tally;
@@ -62,12 +63,14 @@ pub use repeat::difference;
 pub use selection::Report;
 pub use sentence::sentence;
 pub use summary::summarise;
-pub use sweep::{failure_details, failure_message, sweep_holds, sweep_line, sweep_summary};
+pub use sweep::{
+    failure_details, failure_message, sweep_coverage, sweep_holds, sweep_line, sweep_summary,
+};
 pub use tally::{Failure, Tally};
 pub use text::count;
 pub use timeline::{Line, timeline, timeline_lines};
 pub use trace::{read_trace, write_trace};
-pub use verdicts::{as_expected, expectations, variant_line};
+pub use verdicts::{expectations, variant_line};
 
 #[cfg(test)]
 mod tests;

@@ -9,7 +9,7 @@ use retrial_verdicts::Trial;
 
 use super::Notices;
 use super::layout::{Tone, wrap};
-use super::{Layout, Origin, Report, as_expected, engine, log_tables, text, timeline, verdicts};
+use super::{Layout, Origin, Report, engine, log_tables, text, timeline, verdicts};
 
 /// Renders the report of one trial, without the closing lines. `variants` is the number of other variants; `about` is
 /// the description of the scenario or of the variant.
@@ -122,16 +122,17 @@ pub fn takeaway(text: &str, layout: &Layout) -> String {
 /// Returns `7 of 7 expectations met, 3 trials, 27.4 s of virtual time in 31 ms`, and the command that reproduces the run.
 /// `notices` are those that the trials themselves do not show.
 pub fn closing(
-    trials: &[&Trial],
+    reports: &[&Report],
     mut notices: Notices,
     origin: &Origin,
     wall: Duration,
     layout: &Layout,
 ) -> String {
+    let trials: Vec<&Trial> = reports.iter().map(|report| &report.trial).collect();
     let mut met = 0;
     let mut all = 0;
     let mut optional = 0;
-    for trial in trials {
+    for trial in &trials {
         for judgement in &trial.expectation_results {
             let expectation = &trial.plan.expectations[judgement.expectation];
             all += 1;
@@ -141,13 +142,17 @@ pub fn closing(
         }
     }
     let virtual_time: Duration = trials.iter().map(|trial| trial.virtual_time).sum();
-    let good = trials.iter().all(|trial| as_expected(trial));
+    let good = reports.iter().all(|report| report.passed());
     let mut text = match all {
         0 => "no expectations".to_owned(),
         _ => format!("{met} of {all} expectations met"),
     };
-    if optional > 0 {
+    if optional > 0 && reports.iter().all(|report| report.of_sweep.is_none()) {
         text.push_str(&format!(" ({optional} not required on every seed)"));
+    }
+    let problems = reports.iter().map(|report| report.problems().count()).sum();
+    if problems > 0 {
+        text.push_str(&format!(" and {}", text::count(problems, "other failure")));
     }
     let tone = if good { Tone::Good } else { Tone::Bad };
     let count = text::count(trials.len(), "trial");
@@ -160,12 +165,12 @@ pub fn closing(
         out.push_str(&format!("{}{rest}\n", tone.paint(result)));
     }
     // The first trial that failed, or else the first.
-    let shown = trials.iter().find(|trial| !as_expected(trial)).or(trials.first());
-    if let Some(trial) = shown {
-        let line = if good && trials.len() > 1 {
-            origin.reproduce_all(trial.seed)
-        } else {
-            origin.reproduce(trial.variant.as_deref(), trial.seed)
+    let shown = reports.iter().find(|report| !report.passed()).or(reports.first());
+    if let Some(Report { trial, of_sweep, .. }) = shown {
+        let line = match of_sweep.as_ref().filter(|(seeds, _)| seeds.start() != seeds.end()) {
+            Some((seeds, _)) => origin.reproduce_range(trial.variant.as_deref(), seeds),
+            None if good && trials.len() > 1 => origin.reproduce_all(trial.seed),
+            None => origin.reproduce(trial.variant.as_deref(), trial.seed),
         };
         trials.iter().for_each(|trial| notices.merge(Notices::of(trial)));
         out.push_str(&format!("{}  {line}\n", notices.label()));

@@ -4,7 +4,7 @@ use indexmap::IndexMap;
 use retrial_types::{SortedMap, SortedSet};
 use retrial_verdicts::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 
-use super::selection::{Report, ReportedVerdict, names, unmet};
+use super::selection::{Report, ReportedVerdict, names};
 use super::{advice::advice, text, verdicts};
 
 /// The severity of a reason; the most severe sorts first.
@@ -15,7 +15,7 @@ pub(super) enum Severity {
     NoProgress,
     /// A guarantee is violated.
     Violated,
-    /// Something else is not as expected, or a step never fired.
+    /// Something else is not as expected, a step never fired, or the trial has a problem.
     Unexpected,
     /// A guarantee's verdict is unknown.
     Unknown,
@@ -56,13 +56,16 @@ impl Reasons {
             };
             self.add_seed(severity, end, seed, output);
         }
-        for judgement in unmet(trial) {
+        for judgement in trial.unmet() {
             self.add_judgement(trial, judgement);
         }
         for unfired in &trial.unfired {
-            let step = text::step_name(&trial.plan.steps[unfired.step], unfired.step);
+            let step = trial.plan.steps[unfired.step].name(unfired.step);
             let name = format!("step {step} never fired");
             self.add_seed(Severity::Unexpected, name, seed, unfired.progress.clone());
+        }
+        for problem in &trial.problems {
+            self.add_seed(Severity::Unexpected, problem.what.clone(), seed, problem.remedy.clone());
         }
     }
 
@@ -97,7 +100,7 @@ impl Reasons {
                     );
                     seen.hit.extend((!under.survived.is_empty()).then_some(trial.seed));
                 }
-                Verdict::Violated { .. } if unmet(trial).any(|it| Some(it) == judgement) => {}
+                Verdict::Violated { .. } if trial.unmet().any(|it| Some(it) == judgement) => {}
                 Verdict::Violated { violations, .. } => {
                     self.add_violations(&format!("{what}{mark}"), violations, trial, &entry.actual);
                 }

@@ -1,9 +1,11 @@
 //! Selects and orders the verdicts of a trial. The terminal, the JSON lines and the page all show this one list.
 
+use std::ops::RangeInclusive;
+
 use indexmap::IndexMap;
-use retrial_plan::{Expectation, Guarantee, Plan, RecordAt, Tolerance};
+use retrial_plan::{Expectation, Guarantee, Plan, RecordAt};
 use retrial_types::SortedSet;
-use retrial_verdicts::{ExpectationResult, GuaranteeResult, Trial, Verdict, Violation};
+use retrial_verdicts::{ExpectationResult, GuaranteeResult, Problem, Trial, Verdict, Violation};
 
 /// The delivery guarantees, which matter most to readers, in report order: losses, then duplicates.
 const DELIVERY: [Guarantee; 8] = [
@@ -24,6 +26,8 @@ pub struct Report {
     pub trial: Trial,
     /// Violations first, then unknowns, then the delivery guarantees that hold, then the rest.
     pub(crate) entries: Vec<ReportedVerdict>,
+    /// The seeds of the run from which the trial is shown, if they fail together, and why.
+    pub(crate) of_sweep: Option<(RangeInclusive<u64>, Vec<Problem>)>,
 }
 
 /// The verdict of one guarantee on one group, topic or producer.
@@ -43,7 +47,17 @@ impl Report {
     /// and campaigns avoid it.
     pub fn new(trial: Trial) -> Self {
         let findings = retrial_verdicts::check_all_guarantees(&trial.plan, &trial.history);
-        Report { entries: entries(&trial, &findings), trial }
+        Report { entries: entries(&trial, &findings), trial, of_sweep: None }
+    }
+
+    /// True if the trial has passed, and so has the run from which it is shown.
+    pub(crate) fn passed(&self) -> bool {
+        self.trial.passed() && self.of_sweep.is_none()
+    }
+
+    /// Returns the problems of the trial, and then those of its run.
+    pub(crate) fn problems(&self) -> impl Iterator<Item = &Problem> {
+        self.trial.problems.iter().chain(self.of_sweep.iter().flat_map(|(_, problems)| problems))
     }
 
     /// Returns each violation with the verdict that it belongs to.
@@ -158,12 +172,6 @@ pub(super) fn violations(verdict: &Verdict) -> &[Violation] {
 
 fn records(verdict: &Verdict) -> SortedSet<&RecordAt> {
     violations(verdict).iter().flat_map(|violation| &violation.records).collect()
-}
-
-/// Returns the unmet expectations, among those that every seed must meet.
-pub(super) fn unmet(trial: &Trial) -> impl Iterator<Item = &ExpectationResult> {
-    let unmet = trial.expectation_results.iter().filter(|judgement| !judgement.met);
-    unmet.filter(|it| trial.plan.expectations[it.expectation].tolerance() == Tolerance::EverySeed)
 }
 
 /// Returns `no-skip, lag-drains (billing); key-order (orders)`.

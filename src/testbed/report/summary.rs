@@ -2,9 +2,9 @@
 
 use retrial_plan::{Guarantee, RecordAt, Subject};
 use retrial_types::SortedSet;
-use retrial_verdicts::TrialEnd;
+use retrial_verdicts::{TrialEnd, Violation};
 
-use super::selection::{Report, ReportedVerdict, unmet};
+use super::selection::{Report, ReportedVerdict};
 
 /// The guarantees whose violations are described by what happened to the records.
 const HARMS: [(&[Guarantee], &str); 4] = [
@@ -23,7 +23,7 @@ const HARMS: [(&[Guarantee], &str); 4] = [
 
 /// Returns the result of a trial in one or a few sentences, the most important first.
 pub fn summarise(report: &Report) -> Vec<String> {
-    let Report { trial, entries } = report;
+    let Report { trial, entries, .. } = report;
     let mut sentences = Vec::new();
     match trial.end {
         TrialEnd::Finished => {}
@@ -49,7 +49,7 @@ pub fn summarise(report: &Report) -> Vec<String> {
     }
     if !trial.unfired.is_empty() {
         sentences.push("A step never fired, so it was not tested.".to_owned());
-    } else if unmet(trial).next().is_some() && trial.end == TrialEnd::Finished {
+    } else if !report.passed() && trial.end == TrialEnd::Finished {
         sentences.push("That is not the expected result.".to_owned());
     }
     sentences
@@ -83,19 +83,22 @@ pub(crate) fn semantics(report: &Report) -> [(&'static str, &'static str); 3] {
 /// Describes what happened to the affected records, or else the first violated guarantee.
 fn violated(report: &Report) -> Vec<String> {
     let of_requests = report.entries.iter().filter(|entry| {
-        entry.guarantee.subjects().contains(&Subject::Caller) && !entry.violations().is_empty()
+        let is_stalled = |it: &Violation| !it.records.is_empty() && it.stalled == it.records;
+        entry.guarantee.subjects().contains(&Subject::Caller)
+            && !entry.violations().iter().all(is_stalled)
     });
     let mut sentences: Vec<String> = of_requests.map(in_words).collect();
     for (guarantees, harm) in HARMS {
         let harmed = report.violations().filter(|(entry, _)| guarantees.contains(&entry.guarantee));
-        let records: SortedSet<&RecordAt> = harmed.flat_map(|(_, it)| &it.records).collect();
-        if !records.is_empty() {
-            let harm = if harm == "lost" && are_waiting(report, &records) {
-                "never processed"
-            } else {
-                harm
-            };
-            sentences.push(format!("{} {harm}.", subject(&records)));
+        let (mut records, mut stalled) = (SortedSet::new(), SortedSet::new());
+        for (_, violation) in harmed {
+            let waiting: SortedSet<&RecordAt> = violation.stalled.iter().collect();
+            records.extend(violation.records.iter().filter(|record| !waiting.contains(record)));
+            stalled.extend(waiting);
+        }
+        for (records, harm) in [(records, harm), (stalled, "stalled in the log")] {
+            sentences
+                .extend((!records.is_empty()).then(|| format!("{} {harm}.", subject(&records))));
         }
     }
     let mut repeating = report.entries.iter().filter(|entry| {
@@ -108,15 +111,6 @@ fn violated(report: &Report) -> Vec<String> {
         sentences.push(in_words(entry));
     }
     sentences
-}
-
-/// True if the records lie beyond the position of a group that stopped consuming, so they were not skipped.
-fn are_waiting(report: &Report, records: &SortedSet<&RecordAt>) -> bool {
-    let lags = report.violations().filter(|(entry, _)| entry.guarantee == Guarantee::LagDrains);
-    let reached: Vec<&RecordAt> = lags.flat_map(|(_, it)| &it.records).collect();
-    records.iter().all(|record| {
-        reached.iter().any(|it| it.partition == record.partition && it.offset <= record.offset)
-    })
 }
 
 fn in_words(ReportedVerdict { guarantee, of, .. }: &ReportedVerdict) -> String {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use retrial_verdicts::Problem;
+
 use super::layout::{Tone, wrap};
 use super::reasons::{SeedGroup, Severity};
 use super::{Layout, Origin, Tally, text};
@@ -43,6 +45,15 @@ pub fn sweep_holds(tally: &Tally, layout: &Layout) -> String {
     findings.retain(|(severity, _)| *severity == Severity::Holds);
     let mut out = String::new();
     list(&findings, "", layout, &mut out);
+    layout.finish(out)
+}
+
+/// Says which of the situations in which clients go wrong the faults have reached, and which never.
+pub fn sweep_coverage(tally: &Tally, layout: &Layout) -> String {
+    let mut out = String::new();
+    for line in tally.coverage().iter().filter(|_| tally.is_sweep_of_faults()) {
+        point(" ", line, layout, &mut out);
+    }
     layout.finish(out)
 }
 
@@ -113,9 +124,9 @@ pub fn failure_message(tally: &Tally) -> String {
     let reason = reasons.first().map(|(_, seen)| format!("{}: {}", seen.reason, seen.list()));
     let differs =
         tally.difference.as_ref().map(|it| format!("not deterministic: seed {}", it.seed));
-    let rate = tally.rates().into_iter().find(|(_, _, enough)| !enough).map(|(rate, ..)| rate);
+    let problem = tally.problems().into_iter().next().map(|problem| problem.what);
     let empty = tally.lacks_expectations().then(|| NO_EXPECTATIONS.to_owned());
-    reason.or(differs).or(rate).or(empty).unwrap_or_default()
+    reason.or(differs).or(problem).or(empty).unwrap_or_default()
 }
 
 /// Returns the part of [`sweep_summary`] about one failed tally: its reasons, and the commands that reproduce them.
@@ -145,11 +156,10 @@ fn failed_tally(tally: &Tally, origin: &Origin, layout: &Layout, out: &mut Strin
         point(&Tone::Bad.paint("✗"), NO_EXPECTATIONS, layout, out);
         point(" ", ADD_EXPECTATION, layout, out);
     }
-    for (rate, unmet, _) in tally.rates().into_iter().filter(|(_, _, enough)| !enough) {
-        out.push_str(&format!("             ✗ {rate}\n"));
-        if !unmet.is_empty() {
-            out.push_str(&format!("               {unmet}\n"));
-        }
+    let problems = tally.problems();
+    for Problem { what, remedy } in &problems {
+        point(&Tone::Bad.paint("✗"), what, layout, out);
+        point(" ", remedy, layout, out);
     }
     if let Some(difference) = &tally.difference {
         let (first, second) = &difference.digests;
@@ -163,6 +173,10 @@ fn failed_tally(tally: &Tally, origin: &Origin, layout: &Layout, out: &mut Strin
         seeds.push(difference.seed);
     }
     notices(tally, layout, out);
+    if let Some((first, last)) = tally.seeds.filter(|_| !problems.is_empty()) {
+        let line = origin.reproduce_range(tally.variant.as_deref(), &(first..=last));
+        out.push_str(&format!("  {}  {line}\n", tally.notices.label()));
+    }
     seeds.dedup();
     for seed in seeds {
         let line = origin.reproduce(tally.variant.as_deref(), seed);

@@ -1,16 +1,19 @@
-//! Aggregates the results of one variant of a scenario over many seeds.
+//! Aggregates the results of one variant of a scenario over its seeds.
 //!
-//! The result does not depend on the order in which trials are added.
+//! A [`Tally`] is the one result from which every front end takes whether a run has passed, and why not. It does not depend on the order in which trials are added.
 
 use std::{sync::Arc, time::Duration};
 
 use retrial_plan::{Plan, Tolerance};
 use retrial_types::SortedMap;
-use retrial_verdicts::{Trial, TrialEnd};
+use retrial_verdicts::{FaultImpact, Problem, Trial, TrialEnd};
 
 use super::reasons::{Reasons, SeedGroup, Severity};
-use super::selection::{Report, unmet};
-use super::{Charset, Layout, Notices, as_expected, text, verdicts};
+use super::{Charset, Layout, Notices, text, verdicts};
+use super::{selection::Report, situations::Situations};
+
+const AIM_FAULTS: &str = "Inject them while records are in progress, with `when` or with `chaos` without a window. If they are \
+    meant to find the clients idle, set `run.faults-may-miss = true`.";
 
 /// A trial that failed, and the reasons.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -46,7 +49,14 @@ pub struct Tally {
     pub(super) plan: Arc<Plan>,
     /// True if the run only shows what happens, and so needs no expectations; set by the caller.
     pub is_exploratory: bool,
+    /// True if a single seed is run in order to look at it. What needs a sweep is then not judged; set by the caller.
+    pub is_repetition: bool,
     pub runs: usize,
+    /// The smallest and the largest seed.
+    pub(super) seeds: Option<(u64, u64)>,
+    /// The most that the faults of any trial have done.
+    impact: FaultImpact,
+    pub(super) situations: Situations,
     /// The number of seeds that failed individually; unmet rates do not count here.
     pub failed: usize,
     pub stuck: usize,
@@ -73,12 +83,27 @@ pub struct Tally {
 }
 
 impl Tally {
+    /// Makes the report of one trial that of the whole run, which may fail although this trial has passed.
+    pub fn conclude(&self, report: &mut Report) {
+        let mut problems = if self.failed == 0 { self.problems() } else { Vec::new() };
+        problems.extend(self.difference.iter().map(|difference| Problem {
+            what: format!("not deterministic: two runs of seed {} differ", difference.seed),
+            remedy: String::new(),
+        }));
+        let seeds = self.seeds.filter(|_| !problems.is_empty());
+        report.of_sweep = seeds.map(|(first, last)| (first..=last, problems));
+    }
+
     /// Returns a tally without runs.
     pub fn new(plan: Arc<Plan>, variant: Option<String>) -> Self {
         Tally {
             name: plan.name.clone(),
             variant,
+            is_repetition: false,
             runs: 0,
+            seeds: None,
+            impact: FaultImpact::NoFaults,
+            situations: Situations::default(),
             failed: 0,
             stuck: 0,
             crashed: 0,
@@ -101,6 +126,10 @@ impl Tally {
     /// Counts a trial by its expectations. The order of trials does not matter.
     pub fn add(&mut self, trial: &Trial) {
         self.runs += 1;
+        let (first, last) = self.seeds.unwrap_or((trial.seed, trial.seed));
+        self.seeds = Some((first.min(trial.seed), last.max(trial.seed)));
+        self.impact = self.impact.max(trial.impact);
+        self.situations.add(trial);
         self.notices.merge(Notices::of(trial));
         self.virtual_time += trial.virtual_time;
         match &trial.end {
@@ -117,7 +146,7 @@ impl Tally {
                 count.unmet = Some((trial.seed, verdicts::outcome(trial, judgement)));
             }
         }
-        if as_expected(trial) {
+        if trial.passed() {
             return;
         }
         self.failed += 1;
@@ -142,6 +171,7 @@ impl Tally {
         let met = self.counts.get(&index).map_or(0, |it| it.met);
         match self.plan.expectations[index].tolerance() {
             Tolerance::EverySeed => met == self.runs,
+            _ if self.is_repetition => true,
             Tolerance::SomeSeed => met > 0,
             Tolerance::Rate(rate) => met as f64 >= rate * self.runs as f64,
         }
@@ -158,7 +188,7 @@ impl Tally {
         self.found.add_verdicts(report);
         self.unknown += report.entries.iter().filter(|entry| entry.is_unknown()).count();
         let seed = report.trial.seed;
-        let is_evidence = !as_expected(&report.trial)
+        let is_evidence = !report.trial.passed()
             || (self.lacks_expectations() && report.violations().next().is_some());
         if is_evidence && self.evidence.as_ref().is_none_or(|(first, _)| seed < *first) {
             let layout = Layout::new(Layout::DEFAULT_WIDTH, Charset::Unicode);
@@ -193,6 +223,7 @@ impl Tally {
             let expectation = &self.plan.expectations[*index];
             let needed = match expectation.tolerance() {
                 Tolerance::EverySeed => continue,
+                _ if self.is_repetition => continue,
                 Tolerance::SomeSeed => "some seed".to_owned(),
                 Tolerance::Rate(rate) => format!("rate >= {rate}"),
             };
@@ -210,19 +241,47 @@ impl Tally {
         rates
     }
 
-    /// True if there were runs and expectations, no run failed or differed when repeated, and every rate is met.
+    /// True if it is a sweep with faults, of which it is worth saying what they reached.
+    pub fn is_sweep_of_faults(&self) -> bool {
+        self.runs > 1 && (self.impact != FaultImpact::NoFaults || self.has_chaos())
+    }
+
+    /// True if its seeds choose faults.
+    pub fn has_chaos(&self) -> bool {
+        self.plan.chaos.is_some()
+    }
+
+    /// Returns what the trials reached, and what they never did.
+    pub fn coverage(&self) -> Vec<String> {
+        self.situations.lines(&self.plan)
+    }
+
+    /// Returns why the seeds fail together, whatever each of them did: a rate is not met, or no fault has met any work.
+    pub fn problems(&self) -> Vec<Problem> {
+        let rates = self.rates().into_iter().filter(|(_, _, enough)| !enough);
+        let mut all = Vec::from_iter(rates.map(|(what, remedy, _)| Problem { what, remedy }));
+        // The rounds of a paced plan aim each fault themselves, and some at a program that is idle.
+        let may_miss = self.plan.run.faults_may_miss || self.plan.run.paced;
+        if self.runs > 1 && self.failed == 0 && self.impact == FaultImpact::Missed && !may_miss {
+            let what = format!("no fault met any work in {}", text::count(self.runs, "trial"));
+            all.push(Problem { what, remedy: AIM_FAULTS.to_owned() });
+        }
+        all
+    }
+
+    /// True if there were runs and expectations, no run failed or differed when repeated, and the seeds have no problem together.
     pub fn passed(&self) -> bool {
         self.runs > 0
             && !self.lacks_expectations()
             && self.failed == 0
             && self.difference.is_none()
-            && self.rates().iter().all(|(_, _, enough)| *enough)
+            && self.problems().is_empty()
     }
 }
 
 fn failure(trial: &Trial) -> Failure {
     let mut lines = Vec::new();
-    for judgement in unmet(trial) {
+    for judgement in trial.unmet() {
         let (what, of) = text::subject(&trial.plan.expectations[judgement.expectation]);
         lines.push(format!("✗ {what}  {of}   {}", verdicts::outcome(trial, judgement)));
     }

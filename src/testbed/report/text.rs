@@ -2,7 +2,7 @@
 
 use retrial_history::{Loss, PartitionOffset};
 use retrial_model::MachineState;
-use retrial_plan::{Expectation, ExpectedVerdict, RecordAt, Step};
+use retrial_plan::{Expectation, ExpectedVerdict, RecordAt};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
 /// Returns virtual time in seconds: `3.074s`.
@@ -211,11 +211,6 @@ pub(super) fn expected(expectation: &Expectation) -> String {
             format!("{relation} {other}")
         }
     }
-}
-
-/// Returns a step's id, or else its position in the file: `#3`.
-pub(super) fn step_name(step: &Step, index: usize) -> String {
-    step.id.clone().unwrap_or_else(|| format!("#{}", index + 1))
 }
 
 /// Returns `orders-0@2..4`.

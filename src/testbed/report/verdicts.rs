@@ -8,7 +8,7 @@ use retrial_verdicts::{
 };
 
 use super::layout::{Tone, pad, width_of, wrap};
-use super::selection::{Report, ReportedVerdict, entries, names, unmet, violations};
+use super::selection::{Report, ReportedVerdict, entries, names, violations};
 use super::{
     Layout,
     advice::{advice, evidence},
@@ -18,15 +18,15 @@ use super::{
 /// The maximum number of events shown from one chain of evidence.
 const LINKS: usize = 18;
 
-/// True if a trial finished, fired every step, and met all expectations that apply to every seed.
-pub fn as_expected(trial: &Trial) -> bool {
-    trial.end == TrialEnd::Finished && trial.unfired.is_empty() && unmet(trial).next().is_none()
-}
-
 /// Renders the summary sentence and the verdicts of a trial with their evidence. The text ends with a newline.
 pub(super) fn verdicts(report: &Report, layout: &Layout) -> String {
     let finding = Tone::Strong.paint(&hanging(&summarise(report).join(" "), 4, layout));
-    format!("    {finding}\n\n{}", list(&report.trial, &report.entries, layout))
+    let mut out = format!("    {finding}\n\n{}", list(&report.trial, &report.entries, layout));
+    for problem in report.of_sweep.iter().flat_map(|(_, problems)| problems) {
+        let text = hanging(&problem.to_string(), 6, layout);
+        out.push_str(&layout.finish(format!("    {} {text}\n", Tone::Bad.paint("✗"))));
+    }
+    out
 }
 
 /// Renders only the verdicts that the scenario has expectations for, without checking other guarantees.
@@ -221,7 +221,7 @@ pub fn variant_line(report: &Report, say: Option<&str>, width: usize, layout: &L
         .iter()
         .map(|it| symbol(it, &trial.plan.expectations[it.expectation]));
     let symbols = symbols.collect::<Vec<_>>().join(" ");
-    let notes = if as_expected(trial) { not_holding(report) } else { Vec::new() };
+    let notes = if report.passed() { not_holding(report) } else { Vec::new() };
     let mut out = format!("    variant {}  {symbols}", Tone::Strong.paint(&pad(id, width)));
     let indent = 4 + 8 + width.max(width_of(id)) + 2 + trial.expectation_results.len() * 2 + 1;
     if indent + 30 <= layout.width {
@@ -240,7 +240,7 @@ pub fn variant_line(report: &Report, say: Option<&str>, width: usize, layout: &L
         out.push_str(&format!("        {line}\n"));
     }
     let mut out = layout.finish(out);
-    if !as_expected(trial) {
+    if !report.passed() {
         out.push_str(&verdicts(report, layout));
     }
     out
@@ -249,7 +249,7 @@ pub fn variant_line(report: &Report, say: Option<&str>, width: usize, layout: &L
 /// Returns a note for each violation that the scenario is about, and lists the other violated or unknown guarantees by
 /// name.
 fn not_holding(report: &Report) -> Vec<String> {
-    let Report { trial, entries } = report;
+    let Report { trial, entries, .. } = report;
     let violated = entries.iter().filter(|entry| !entry.violations().is_empty());
     let (full, named): (Vec<&ReportedVerdict>, Vec<&ReportedVerdict>) = violated.partition(|it| {
         trial.expectation_results.is_empty() || it.expectation_result(trial).is_some()
@@ -363,13 +363,13 @@ fn chain(why: &[Evidence], history: &History, layout: &Layout, out: &mut String)
     }
 }
 
-/// Returns other reasons why a trial fails: steps that never fired, an early end.
+/// Returns other reasons why a trial fails: steps that never fired, its problems, an early end.
 pub(super) fn other_failures(trial: &Trial) -> impl Iterator<Item = String> {
     let unfired = trial.unfired.iter().map(|unfired| {
-        let step = text::step_name(&trial.plan.steps[unfired.step], unfired.step);
+        let step = trial.plan.steps[unfired.step].name(unfired.step);
         format!("step {step} never fired: {}", unfired.progress)
     });
-    unfired.chain(end(trial))
+    unfired.chain(trial.problems.iter().map(ToString::to_string)).chain(end(trial))
 }
 
 /// Returns the reason why the trial ended early.

@@ -114,8 +114,10 @@ struct ReadError {
 }
 
 /// The keys of a step that are independent of its action.
-const OF_STEPS: &[&str] =
-    &["id", "at", "when", "on", "of", "what", "record", "count", "after", "wait", "do", "say"];
+const OF_STEPS: &[&str] = &[
+    "id", "at", "when", "on", "of", "what", "record", "count", "after", "wait", "do", "rejected",
+    "say",
+];
 
 impl ReadError {
     fn new(what: ErrorKind) -> Self {

@@ -275,7 +275,8 @@ fn step(step: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
         [AT, WHEN, ON, AFTER].iter().any(|keys| keys.contains(&entry.key.as_str()))
     });
     let trigger_keys = Table { entries: trigger_keys.collect() };
-    let objects = step.entries.extract_if(.., |e| !matches!(e.key.as_str(), "id" | "say"));
+    let objects =
+        step.entries.extract_if(.., |e| !matches!(e.key.as_str(), "id" | "rejected" | "say"));
     let objects = Table { entries: objects.collect() };
     let trigger = match kind {
         "at" => trigger_keys.entries.into_iter().next()?,
@@ -349,7 +350,7 @@ pub(crate) fn fold(mut table: toml::Table) -> toml::Table {
         }
         return fields;
     };
-    let say = table.remove("say");
+    let last = ["rejected", "say"].map(|key| Some((key.to_owned(), table.remove(key)?)));
     if let Some(Fields(trigger)) = table.remove("trigger") {
         for (kind, trigger_keys) in trigger {
             match trigger_keys {
@@ -376,6 +377,6 @@ pub(crate) fn fold(mut table: toml::Table) -> toml::Table {
         }
         word => table.extend([("do".to_owned(), word)]),
     }
-    table.extend(say.map(|say| ("say".to_owned(), say)));
+    table.extend(last.into_iter().flatten());
     table
 }

@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use retrial_plan::{Cause, Expectation, Guarantee, Plan};
-use retrial_report::{Charset, Layout, as_expected, difference, evidence, expectations};
+use retrial_report::{Charset, Layout, difference, evidence, expectations};
 use retrial_scenario::to_toml;
 use retrial_verdicts::{Evidence, Trial, TrialEnd, Verdict, Violation, check_all_guarantees};
 use serde::{Deserialize, Serialize};
@@ -138,12 +138,14 @@ impl Find {
 
     /// Returns a find if `retrial run` would fail this trial of a scenario file.
     pub fn of_unmet(trial: &Trial) -> Option<Find> {
-        if as_expected(trial) {
+        if trial.passed() {
             return None;
         }
         let text = expectations(trial, &Layout::new(Layout::DEFAULT_WIDTH, Charset::Unicode));
         let text = anstream::adapter::strip_str(&text).to_string();
-        let find = Find::new(trial, Anomaly::Unmet, "the scenario expects something else", &[]);
+        let problem = trial.problems.first().filter(|_| trial.unmet().next().is_none());
+        let what = problem.map_or("the scenario expects something else", |problem| &problem.what);
+        let find = Find::new(trial, Anomaly::Unmet, what, &[]);
         Some(Find { timeline: text.lines().map(str::to_owned).collect(), ..find })
     }
 

@@ -75,8 +75,6 @@ pub struct Occurrence {
     pub topic: Option<TopicName>,
     /// The index of that partition.
     pub(crate) partition: Option<i32>,
-    /// True for a poll that returned records.
-    pub(crate) delivers: bool,
     of: String,
     /// What `of` can be.
     kinds: &'static [Subject],
@@ -117,7 +115,6 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
             node: event.node.clone(),
             topic,
             partition: event.kind.partition().map(|partition| partition.partition),
-            delivers: !event.kind.polled().is_empty(),
             of,
             kinds,
             count: *count,

@@ -27,6 +27,7 @@ pub struct Checker<'a> {
 struct Described<'a> {
     status: Status<'a>,
     checked: u64,
+    uncovered: u64,
     excluded: SortedMap<Exemption, u64>,
     exclusions: Vec<Exclusion>,
     violations: Vec<Violation>,
@@ -61,6 +62,7 @@ impl<'a> Checker<'a> {
             Some(check) => Described {
                 status: check.status(),
                 checked: check.checked,
+                uncovered: retrial_guarantees::uncovered(model, guarantee, of, &check),
                 violations: explain(model, invariants, of, check.anomalies()),
                 excluded: counted(check.excluded.iter().map(|exclusion| exclusion.exemption)),
                 exclusions: check.excluded,
@@ -74,7 +76,7 @@ impl<'a> Checker<'a> {
             described.violations.push(with_root_cause(model, invariants, of, early));
         }
         let is_caller = model.history.setup.callers.contains_key(of);
-        let Described { status, checked, excluded, exclusions, violations } = described;
+        let Described { status, checked, uncovered, excluded, exclusions, violations } = described;
         assert_eq!(status == Status::Violated, !violations.is_empty(), "each anomaly is described");
         match status {
             Status::Violated => {
@@ -93,6 +95,7 @@ impl<'a> Checker<'a> {
             Status::Unknown(why) => unknown(guarantee, of, why, &excluded),
             Status::Holds => Verdict::Holds {
                 examined: checked,
+                uncovered,
                 unit: if is_caller { "request" } else { subject_matter(guarantee).0 },
                 under: FaultModel::of(model, guarantee, of),
                 excluded,
@@ -205,6 +208,7 @@ impl<'a> Checker<'a> {
         Described {
             status,
             checked,
+            uncovered: 0,
             excluded,
             exclusions: Vec::new(),
             violations: violations.collect(),

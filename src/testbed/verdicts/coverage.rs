@@ -27,7 +27,7 @@ pub enum CoverageGoal {
     MemberKilledWithUnfinishedRecords,
     /// A rebalance began, or partitions were taken away, while a member had unfinished records.
     RebalanceWithUnfinishedRecords,
-    /// A member continued to process a partition that it had lost.
+    /// A member continued to process a partition that it had lost, or that another had taken over.
     ProcessedAfterLosingThePartition,
     /// A record was delivered to its group twice.
     DeliveredTwice,
@@ -125,6 +125,8 @@ pub enum CoverageGoal {
     RevocationAwaited,
     /// A group had members of both protocols.
     ProtocolsMixed,
+    /// A partition got a new leader while a send to it had no outcome yet.
+    LeaderMovedDuringSend,
 }
 
 named!(CoverageGoal);
@@ -287,8 +289,13 @@ fn of_group(model: &Model<'_>, group: &str) -> [(CoverageGoal, bool); 8] {
             let last = ownerships.iter().rfind(|it| {
                 it.began.id < *done && it.began.node == model.history.event(*done).node
             });
-            last.and_then(|it| it.ended)
-                .is_some_and(|ended| ended.id < *done && !ended.kind.is_stop())
+            last.is_some_and(|own| {
+                let is_successor = |other: &Event| {
+                    other.node != own.began.node && (own.began.id..*done).contains(&other.id)
+                };
+                own.ended.is_some_and(|ended| ended.id < *done && !ended.kind.is_stop())
+                    || ownerships.iter().any(|other| is_successor(other.began))
+            })
         })
     });
     // The first commit that each coordinator accepted.
@@ -332,7 +339,21 @@ fn of_group(model: &Model<'_>, group: &str) -> [(CoverageGoal, bool); 8] {
     ]
 }
 
-fn of_partitions(model: &Model<'_>) -> [(CoverageGoal, bool); 3] {
+/// True if the partition of a send got another leader between the call and its outcome.
+fn has_met_election(model: &Model<'_>, end: &Event) -> bool {
+    let Some(ProgramEvent::SendEnded { record, partition: Some(partition), .. }) =
+        end.kind.program()
+    else {
+        return false;
+    };
+    let leaders = &model.partitions.at(partition, end.id).leaders;
+    model.sent(record).is_some_and(|sent| {
+        let mut elected = leaders.during(sent..end.id).iter().filter(|(_, it)| it.leader.is_some());
+        leaders.at(sent).is_some_and(|old| elected.any(|(_, new)| new.leader != old.leader))
+    })
+}
+
+fn of_partitions(model: &Model<'_>) -> [(CoverageGoal, bool); 4] {
     let has_moved = model.partitions.all().any(|(_, partition)| {
         let mut leaders =
             partition.leaders.changes().iter().filter_map(|(_, it)| it.leader.as_ref());
@@ -348,7 +369,13 @@ fn of_partitions(model: &Model<'_>) -> [(CoverageGoal, bool); 3] {
         })
     });
     let controller_moved = model.controller.changes().windows(2).any(|it| it[0].1 != it[1].1);
-    [(LeaderMoved, has_moved), (ControllerMoved, controller_moved), (RecoveryLostRecords, has_lost)]
+    let has_met_send = has_moved && model.send_ends.iter().any(|end| has_met_election(model, end));
+    [
+        (LeaderMoved, has_moved),
+        (LeaderMovedDuringSend, has_met_send),
+        (ControllerMoved, controller_moved),
+        (RecoveryLostRecords, has_lost),
+    ]
 }
 
 fn of_transactions(model: &Model<'_>) -> [(CoverageGoal, bool); 5] {

@@ -11,7 +11,7 @@ use retrial_types::SortedSet;
 use crate::checker::{CLUSTER, Checker};
 use crate::coverage::{CoverageGoal, reached};
 use crate::verdict::{Verdict, records_of};
-use crate::{facts, states};
+use crate::{FaultImpact, Problem, facts, problems::problems, states};
 
 /// The result of one expectation.
 #[derive(Clone, PartialEq, Debug)]
@@ -41,6 +41,10 @@ pub fn check_expectations(plan: &Plan, history: &History) -> Vec<ExpectationResu
 pub struct CheckResults {
     /// One per expectation of the plan.
     pub expectation_results: Vec<ExpectationResult>,
+    /// What fails the trial besides its expectations.
+    pub problems: Vec<Problem>,
+    /// Whether its faults met any work.
+    pub impact: FaultImpact,
     /// The first invariant that was violated without an exemption.
     pub broken: Option<BrokenInvariant>,
     /// What the trial was waiting for, if it stalled without an exemption.
@@ -52,8 +56,15 @@ pub struct CheckResults {
 /// Checks the plan's expectations, the invariants, and whether the trial hung.
 pub fn check_trial(plan: &Plan, model: Model<'_>) -> CheckResults {
     let checker = Checker::with(model);
+    let expectation_results = expectations(plan, &checker);
     CheckResults {
-        expectation_results: expectations(plan, &checker),
+        problems: problems(plan, &checker.model),
+        impact: FaultImpact::of(
+            plan,
+            &checker.model,
+            expectation_results.iter().flat_map(|it| &it.verdict),
+        ),
+        expectation_results,
         broken: checker.invariants.first_broken(),
         hangs: checker.invariants.hangs(&checker.model),
         reached: reached(&checker.model),

@@ -5,6 +5,7 @@
 //! | `checker` | the verdict of one guarantee: `retrial-guarantees` decides it, and `retrial-verdicts` names the causes |
 //! | `verdict`, `faults` | the basis of a verdict: items checked, exemptions used, faults survived |
 //! | `expectations`, `facts` | a plan's `[[expect]]` tables, and the check of all guarantees |
+//! | `problems` | what fails a trial besides its expectations |
 //! | `coverage` | the coverage goals that a trial reached |
 //! | `trial` | the result of a finished trial |
 //!
@@ -16,6 +17,8 @@ mod diagnosis;
 mod expectations;
 mod facts;
 mod faults;
+mod impact;
+mod problems;
 mod states;
 #[cfg(test)]
 mod tests;
@@ -28,6 +31,8 @@ pub use expectations::{
     CheckResults, ExpectationResult, GuaranteeResult, check_all_guarantees, check_expectations,
     check_trial,
 };
+pub use impact::FaultImpact;
+pub use problems::Problem;
 pub use retrial_invariants::{BrokenInvariant, Evidence, Invariant, Violation};
 pub use trial::{Trial, TrialEnd, UnfiredStep};
 pub use verdict::Verdict;

@@ -3,10 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use retrial_history::History;
-use retrial_plan::Plan;
+use retrial_plan::{Plan, Tolerance};
 use retrial_types::{CoveragePoints, SortedSet};
 
-use crate::{BrokenInvariant, CoverageGoal, ExpectationResult};
+use crate::{BrokenInvariant, CoverageGoal, ExpectationResult, FaultImpact, Problem};
 
 /// One run of a plan with one seed: its history, and the results of its checks.
 #[derive(Clone, PartialEq, Debug)]
@@ -21,6 +21,10 @@ pub struct Trial {
     pub expectation_results: Vec<ExpectationResult>,
     /// Steps that never fired, so that their fault was not tested.
     pub unfired: Vec<UnfiredStep>,
+    /// What else fails it, besides its expectations.
+    pub problems: Vec<Problem>,
+    /// Whether its faults met any work.
+    pub impact: FaultImpact,
     /// Digest of the simulation's packets, disk syncs, and machine starts and stops. 0 if it crashed.
     pub world: u128,
     pub virtual_time: Duration,
@@ -69,10 +73,20 @@ impl Trial {
         format!("{:032x}", self.history.digest(self.world))
     }
 
-    /// True if every expectation was met, every step fired, and the trial ran to completion.
+    /// True if it ran to completion, fired every step, had no problem, and met the expectations that every seed must meet. The
+    /// others are judged over a sweep.
     pub fn passed(&self) -> bool {
         self.end == TrialEnd::Finished
             && self.unfired.is_empty()
-            && self.expectation_results.iter().all(|result| result.met)
+            && self.problems.is_empty()
+            && self.unmet().next().is_none()
+    }
+
+    /// Returns the unmet expectations, among those that every seed must meet.
+    pub fn unmet(&self) -> impl Iterator<Item = &ExpectationResult> {
+        self.expectation_results.iter().filter(|result| {
+            !result.met
+                && self.plan.expectations[result.expectation].tolerance() == Tolerance::EverySeed
+        })
     }
 }

@@ -20,6 +20,8 @@ pub enum Verdict {
         examined: u64,
         /// The name of an item, in the singular: `record`, `commit`.
         unit: &'static str,
+        /// The number of records that were sent, and about which it says nothing. It is 0 unless it is a guarantee of each record.
+        uncovered: u64,
         /// The faults that the guarantee survived.
         under: FaultModel,
         /// The number of excluded items, by exemption.
@@ -86,10 +88,11 @@ impl Verdict {
                 violations.extend(more)
             }
             (
-                Verdict::Holds { examined, exclusions, .. },
-                Verdict::Holds { examined: more, exclusions: further, .. },
+                Verdict::Holds { examined, uncovered, exclusions, .. },
+                Verdict::Holds { examined: more, uncovered: others, exclusions: further, .. },
             ) => {
                 *examined += more;
+                *uncovered += others;
                 exclusions.extend(further);
             }
             _ => {}
@@ -101,10 +104,15 @@ impl Verdict {
     /// `unknown: ...`.
     pub(crate) fn describe(&self) -> String {
         match self {
-            Verdict::Holds { examined, unit, under, excluded, caveat, .. } => {
+            Verdict::Holds { examined, uncovered, unit, under, excluded, caveat, .. } => {
                 let plural = if *examined == 1 { "" } else { "s" };
                 let basis = format!("holds: {examined} {unit}{plural} checked {under}");
-                let parts = [basis].into_iter().chain(describe_excluded(excluded));
+                let uncovered = match uncovered {
+                    0 => None,
+                    1 => Some("1 sent record not covered".to_owned()),
+                    _ => Some(format!("{uncovered} sent records not covered")),
+                };
+                let parts = [basis].into_iter().chain(uncovered).chain(describe_excluded(excluded));
                 parts.chain(caveat.map(str::to_owned)).collect::<Vec<_>>().join("; ")
             }
             Verdict::Unknown { reason, .. } => format!("unknown: {reason}"),
@@ -149,18 +157,19 @@ fn describe_excluded(excluded: &SortedMap<Exemption, u64>) -> impl Iterator<Item
 pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static str) {
     use Guarantee::*;
     match guarantee {
-        ProcessedAtMostOnce | EffectAtMostOnce | ProcessedInOrder => {
-            ("record", "no record was processed")
-        }
+        ProcessedAtMostOnce | EffectAtMostOnce => ("record", "no record was processed"),
+        ProcessedInOrder => ("record", "no two records of one partition were processed"),
         ProcessedAtLeastOnce
         | ProcessedExactlyOnce
         | EffectAtLeastOnce
         | EffectExactlyOnce
         | SurvivingRecordsProcessed => ("record", "no acked record is in the group's topics"),
         EffectsInKeyOrder => ("effect", "no key has two records"),
-        PartitionOrder | NoDuplicateAppend => ("record", "no record is in the log"),
-        KeyOrder => ("record", "no record has a key"),
-        TopicOrder | MonotonicPolls | NoSkip | CommittedReadsStable | OneLockHolder => {
+        NoDuplicateAppend => ("record", "no record is in the log"),
+        PartitionOrder => ("record", "no producer has two records in one partition"),
+        KeyOrder => ("record", "no key has two records. Let keys repeat, as in key = \"k{i%5}\""),
+        TopicOrder => ("record", "no two records of one producer were delivered"),
+        MonotonicPolls | NoSkip | CommittedReadsStable | OneLockHolder => {
             ("record", "no record was delivered")
         }
         AckedRecordsSurvive | AcknowledgedIsFinal => ("record", "no record was acknowledged"),
@@ -169,15 +178,17 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         OffsetsAgree => ("offset", "no client saw an offset"),
         OneOwner => ("assignment", "no partition was assigned"),
         ZombiesCannotCommit => ("commit", "no member tried to commit"),
-        OnlyMovedPartitionsStop => ("ownership change", "no member revoked a partition"),
+        OnlyMovedPartitionsStop => ("reassignment", "no rebalance found a partition with an owner"),
         StaticMembersKeepPartitions => ("restart", "no static member restarted"),
-        LagDrains => ("partition", "the logs were not read back"),
+        LagDrains => ("partition", "no record is in the group's topics"),
         KeepsWorking => ("round", "no step waited until the trial was quiescent"),
         GroupSettles => ("group", "the group was never formed"),
-        WritesAccepted => ("send", "nothing was sent"),
+        WritesAccepted => ("record", "nothing was sent"),
         TransactionsAtomic => ("transaction", "no transaction wrote a record"),
         ReadCommitted => ("record", "the group got no record of a transaction"),
-        TransactionsInOrder => ("record", "no record is part of a transaction"),
+        TransactionsInOrder => {
+            ("record", "no two transactions of a producer wrote to one partition")
+        }
         NoHangingTransaction => ("append", "no log holds a transaction"),
         LastStableOffsetAdvances => ("partition", "no log holds a transaction"),
         NoReadCycle => ("transaction pair", "no transaction got a record of another"),
@@ -211,10 +222,12 @@ pub(crate) fn unknown(
     let reason = match why {
         Unknown::NothingToCheck => subject_matter(guarantee).1.to_owned(),
         Unknown::AllExcluded => {
-            format!(
-                "nothing is left to check: {}",
-                describe_excluded(excluded).collect::<Vec<_>>().join(", ")
-            )
+            let all = describe_excluded(excluded).collect::<Vec<_>>().join(", ");
+            let remedy = match excluded.contains_key(&Exemption::AcksZero) {
+                true => ". Set acks=all, so that a broker acknowledges each record",
+                false => "",
+            };
+            format!("nothing is left to check: {all}{remedy}")
         }
         Unknown::NotApplicable
             if matches!(guarantee, Guarantee::OneLockHolder | Guarantee::AcknowledgedIsFinal) =>

@@ -460,7 +460,7 @@ impl Builder<'_> {
         let producer = ProducerPlan {
             topic,
             records: count,
-            every,
+            every: Some(every),
             start,
             key_format: if first.key.is_some() { key_format } else { Format::default() },
             key: first.key.map(TextTemplate),

@@ -438,6 +438,7 @@ fn skip_records(
             id: None,
             trigger: Trigger::At(Span(input + SENT_WITHIN)),
             action: Action::DeleteRecords { partition, before },
+            rejected: None,
             say: None,
         }));
         observe(&run(plan, schedule))
@@ -460,7 +461,7 @@ fn failing_calls(plan: &Plan, at: Duration) -> Vec<Step> {
         );
         let action =
             Action::FailCalls { node, lasts, status, calls, to: None, repeats: false, once: false };
-        Step { id: None, trigger: Trigger::At(Span(at + after)), action, say: None }
+        Step { id: None, trigger: Trigger::At(Span(at + after)), action, rejected: None, say: None }
     };
     let nodes =
         plan.services.keys().chain(plan.servers.keys()).filter(|name| plan.can_fail_calls(name));
@@ -482,7 +483,8 @@ fn order(plan: &Plan, is_shuffled: bool) -> Vec<(String, u64)> {
     for (index, (name, producer)) in
         plan.producers.iter().filter(|(_, it)| !it.is_program()).enumerate()
     {
-        let ProducerPlan { records, every, start, topic, .. } = producer;
+        let ProducerPlan { records, start, topic, .. } = producer;
+        let every = producer.interval();
         let mut numbers: Vec<u64> = (0..*records).collect();
         if is_shuffled {
             let generator = Generator::new(name, producer, &mut schemas)

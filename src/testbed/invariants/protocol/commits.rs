@@ -129,4 +129,5 @@ fn lost<'f>(
     violations
         .add(Some(group), violation)
         .exempt_if(is_removed || is_requested, Exemption::OffsetsRemoved)
+        .exempt_if(model.last_move_of(group, then).is_some(), Exemption::OffsetsTopicGrown)
 }

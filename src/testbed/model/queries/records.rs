@@ -158,6 +158,19 @@ impl<'a> Model<'a> {
         self.stored.copies(id).any(|copy| !copy.is_lost())
     }
 
+    /// Returns each attempt at a record with its partition, in no particular order. The index is -1 if none is known.
+    pub fn sends(&self) -> impl Iterator<Item = (&'a RecordId, TopicPartition)> {
+        self.sent.iter().filter_map(|(record, sent)| {
+            let ProgramEvent::Sent { topic, .. } = self.history.event(*sent).kind.program()? else {
+                return None;
+            };
+            let ended = self.ended.get(record);
+            let known = ended.and_then(|end| self.history.event(*end).kind.partition());
+            let known = known.or_else(|| Some(self.stored.copies(record).next()?.partition));
+            Some((*record, known.cloned().unwrap_or_else(|| TopicPartition::new(&**topic, -1))))
+        })
+    }
+
     /// True if `of` names the client, its machine, or a topic or partition to which it has sent.
     pub fn writes_to(&self, client: &str, of: &str) -> bool {
         is_part_of(client, of)

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use retrial_history::{EventId, FaultKind, Retention};
+use retrial_history::{EventId, FaultKind, NodeName, Retention};
 use retrial_plan::{Action, SeekTo};
 use retrial_types::TopicPartition;
 
-use crate::{model::Model, records::Acked, stored::Fate};
+use crate::{clients::machine_of, model::Model, records::Acked, stored::Fate};
 
 impl Model<'_> {
     /// Returns the shortest retention that the topic may have had until the event. The history does not show when a broker
@@ -35,8 +35,10 @@ impl Model<'_> {
         });
         let [sent, gone] = [self.sent(acked.record)?, deletion].map(|id| self.history.event(id).at);
         let mut age = Duration::from_nanos(gone.saturating_sub(sent));
-        // Retention goes by the timestamp of a record. One that its producer has chosen may be older than its send.
+        // Retention goes by the timestamp of a record. One that its producer has chosen may be older than its send, but a
+        // clock that is behind does not make a record old.
         if let Some(created) = self.stored.of(acked).and_then(|record| record.created_ms) {
+            let created = created.saturating_sub(self.skew_at_send(acked).min(0));
             let by_timestamp = ((gone / 1_000_000) as i64).saturating_sub(created);
             age = age.max(Duration::from_millis(by_timestamp.max(0) as u64));
         }
@@ -57,17 +59,31 @@ impl Model<'_> {
     /// Returns by how much the age of a timestamp in the partition may be wrong at the event: the sum of the clock skews of
     /// its replicas and its producers.
     pub fn clock_skew(&self, partition: &TopicPartition, until: EventId) -> Duration {
+        let matters = |node: &NodeName| {
+            self.partitions.at(partition, until).logs.contains_key(node)
+                || self.writes_to(node, partition.topic.as_str())
+        };
+        let amounts = self.skews(until).filter(|(node, _)| matters(node));
+        Duration::from_millis(amounts.map(|(_, by)| by.unsigned_abs()).fold(0, u64::saturating_add))
+    }
+
+    /// Returns by how many milliseconds the producer's clock was ahead when it sent the record.
+    fn skew_at_send(&self, acked: &Acked<'_>) -> i64 {
+        let Some(sent) = self.sent(acked.record) else { return 0 };
+        let producer = machine_of(&self.history.event(sent).node);
+        let own = self.skews(sent).filter(|(node, _)| ***node == *producer);
+        own.map(|(_, by)| by).fold(0, i64::saturating_add)
+    }
+
+    /// Returns each move of a clock before the event, in milliseconds, with its machine.
+    fn skews(&self, until: EventId) -> impl Iterator<Item = (&NodeName, i64)> {
         let skews = self.injected.iter().filter(|(_, kind)| *kind == FaultKind::MovedClock);
-        let earlier = skews.take_while(|(fault, _)| *fault < until);
-        let amounts = earlier.filter_map(|(fault, _)| {
+        skews.take_while(move |(fault, _)| *fault < until).filter_map(|(fault, _)| {
             let fault = self.history.event(*fault);
-            let matters = self.partitions.at(partition, until).logs.contains_key(&fault.node)
-                || self.writes_to(&fault.node, partition.topic.as_str());
             match self.action_of(self.history.event(fault.cause?))? {
-                Action::Skew { by_ms, .. } if matters => Some(by_ms.unsigned_abs()),
+                Action::Skew { by_ms, .. } => Some((&fault.node, *by_ms)),
                 _ => None,
             }
-        });
-        Duration::from_millis(amounts.fold(0, u64::saturating_add))
+        })
     }
 }

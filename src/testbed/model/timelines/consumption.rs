@@ -158,6 +158,21 @@ impl Consumption {
         entry.effects.splice(place..place, std::iter::repeat_n(output.event, copies));
     }
 
+    /// Makes the outputs of one kind that a group has sent for one piece of work a single piece of work downstream. They must be
+    /// in the order of their events, so that a hop is linked before the next.
+    pub(crate) fn link_repetitions(&mut self, outputs: &[(&Output<'_>, usize)]) {
+        let mut firsts = HashMap::default();
+        for (Output { group, of, record, .. }, kind) in outputs {
+            let Some(input) = &of.record else { continue };
+            let (producer, number) = self.work_of(group, input);
+            let first =
+                *firsts.entry((*group, producer.to_owned(), number, kind)).or_insert(*record);
+            if first != *record {
+                self.repeats.insert((*record).clone(), first.clone());
+            }
+        }
+    }
+
     fn of(&mut self, group: &Arc<str>, delivery: &Delivery) -> &mut Entry {
         self.at(group, &delivery.partition, delivery.offset, &delivery.record)
     }

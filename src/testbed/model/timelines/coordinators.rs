@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use retrial_history::{
-    Event, EventId, EventKind, GroupChange, NodeName, PartitionChange, ReplicaChange,
+    ClusterEvent, Event, EventId, EventKind, GroupChange, NodeName, PartitionChange, ReplicaChange,
 };
 use retrial_types::{SortedMap, TopicPartition, partition_of_key};
 
@@ -23,8 +23,12 @@ type Load = (Option<i32>, EventId);
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Coordinators {
-    /// The number of partitions of `__consumer_offsets`.
+    /// The number of partitions of `__consumer_offsets` over which the brokers spread the groups.
     partitions: i32,
+    /// When that topic was created, and how many partitions it has now. A broker counts them only when it starts.
+    topic: Option<(u64, i32)>,
+    /// The registrations of brokers that found more partitions than the topic was created with, and both numbers.
+    recounts: Vec<(EventId, [i32; 2])>,
     /// The last load of each group by each broker.
     loads: SortedMap<Arc<str>, SortedMap<NodeName, Load>>,
 }
@@ -35,7 +39,18 @@ impl Coordinators {
             EventKind::Partition { partition, change: PartitionChange::Created { .. } }
                 if partition.topic.as_str() == OFFSETS_TOPIC =>
             {
-                self.partitions = self.partitions.max(partition.partition + 1);
+                let (created, count) = self.topic.get_or_insert((event.at, 0));
+                *count = (partition.partition + 1).max(*count);
+                if *created == event.at {
+                    self.partitions = *count;
+                }
+            }
+            EventKind::Cluster(ClusterEvent::BrokerRegistered { .. }) => {
+                let first = self.recounts.first().map_or(self.partitions, |(_, counts)| counts[0]);
+                self.partitions = self.topic.map_or(0, |(_, count)| count);
+                self.recounts.extend(
+                    (first != self.partitions).then_some((event.id, [first, self.partitions])),
+                );
             }
             EventKind::Replica { partition, change: ReplicaChange::Leads { epoch, .. } }
                 if partition.topic.as_str() == OFFSETS_TOPIC =>
@@ -58,6 +73,12 @@ impl Coordinators {
 
     pub(super) fn partition_of(&self, group: &str) -> TopicPartition {
         TopicPartition::new(OFFSETS_TOPIC, partition_of_key(group, self.partitions))
+    }
+
+    pub(super) fn last_move(&self, group: &str, before: EventId) -> Option<EventId> {
+        let moves =
+            |[old, new]: [i32; 2]| partition_of_key(group, old) != partition_of_key(group, new);
+        Some(self.recounts.iter().rfind(|(event, counts)| *event < before && moves(*counts))?.0)
     }
 
     /// True if another coordinator has a newer load of the group than this one.

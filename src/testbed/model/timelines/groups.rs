@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use retrial_env::Instant;
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, GroupChange, NodeName, PartitionOffset, ProgramEvent,
-    TransactionResult,
+    ClientEvent, Event, EventId, EventKind, GroupChange, NodeName, Outcome, PartitionOffset,
+    ProgramEvent, TransactionResult,
 };
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
@@ -173,6 +174,10 @@ pub struct ConsumerTimeline {
     is_busy: bool,
     /// The number of records that its process has given to workers, and that they have not finished.
     handed_off: u64,
+    /// When it last invoked a commit.
+    commit_invoked: Option<Instant>,
+    /// When it invoked the last commit that has succeeded.
+    pub(super) commit_confirmed: Option<Instant>,
 }
 
 impl ConsumerTimeline {
@@ -229,6 +234,12 @@ impl ConsumerTimeline {
                     position.set(event.id, Some(last.offset + 1));
                     self.received.insert(last.partition.clone(), (event.id, last.offset + 1));
                 }
+            }
+            EventKind::Client(ClientEvent::CommitInvoked { .. }) => {
+                self.commit_invoked = Some(Instant::from_nanos(event.at));
+            }
+            EventKind::Client(ClientEvent::CommitEnded { outcome: Outcome::Ok, .. }) => {
+                self.commit_confirmed = self.commit_invoked;
             }
             EventKind::Program(ProgramEvent::HandedOff { .. }) => self.handed_off += 1,
             EventKind::Program(

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use retrial_env::Instant;
 use retrial_history::{
     BrokerEvent, ClusterEvent, Event, EventId, EventKind, History, LogChange, Loss, MachineEvent,
     NodeName, PartitionChange, ProgramEvent, ReplicaChange, Setup,
@@ -109,6 +110,11 @@ impl Timelines {
     /// Returns the partition of `__consumer_offsets` that stores the group.
     pub fn offsets_partition(&self, group: &str) -> TopicPartition {
         self.coordinators.partition_of(group)
+    }
+
+    /// Returns the last start of a broker that looks for the group in another partition, because `__consumer_offsets` has grown.
+    pub fn last_move_of(&self, group: &str, before: EventId) -> Option<EventId> {
+        self.coordinators.last_move(group, before)
     }
 
     /// Folds the next event of the history.
@@ -226,6 +232,11 @@ impl Timelines {
     pub fn with_names(&self, text: &str) -> String {
         let members = self.groups.values().flat_map(|group| &group.memberships);
         members.fold(text.to_owned(), |text, member| text.replace(&*member.id, &member.client))
+    }
+
+    /// Returns when the consumer invoked the last commit that has succeeded.
+    pub fn last_confirmed_commit(&self, consumer: &str) -> Option<Instant> {
+        self.consumers.get(consumer)?.commit_confirmed
     }
 
     /// Returns the consumer's last poll that returned records.

@@ -30,7 +30,7 @@ fn a_lesson_reads_as_timeline_log_table_and_verdicts() {
     let trial = sample::lesson();
     let mut page = trial_page(&report(&trial), 2, Some(ABOUT), &layout());
     page.push_str(&closing(
-        &[&trial],
+        &[&report(&trial)],
         crate::Notices::default(),
         &origin(),
         Duration::from_millis(31),
@@ -44,7 +44,7 @@ fn a_failing_trial_says_everything_that_went_wrong() {
     let trial = sample::failing_trial();
     let mut page = trial_page(&report(&trial), 0, None, &layout());
     page.push_str(&closing(
-        &[&trial],
+        &[&report(&trial)],
         crate::Notices::default(),
         &origin(),
         Duration::from_millis(1500),

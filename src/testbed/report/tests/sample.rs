@@ -95,6 +95,8 @@ pub(crate) fn trial(plan: Plan, lines: &str) -> Trial {
         expectation_results: check_expectations(&plan, &history),
         plan: Arc::new(plan),
         unfired: Vec::new(),
+        problems: Vec::new(),
+        impact: Default::default(),
         world: 1,
         messages: 0,
         virtual_time: Duration::from_millis(9300),

@@ -99,13 +99,16 @@ fn the_terminal_names_every_verdict_of_the_json_lines() {
     }
 }
 
+/// The advice for the samples, whose automatic commits are off already.
+const COMMIT_LAST: &str = "Commit an offset only after its record is processed.";
+
 #[test]
 fn a_verdict_that_holds_has_its_basis_in_json() {
     let lines = json(&open(sample::COMMITTED_FIRST));
     let line = lines.iter().find(|line| line["guarantee"] == "processed-at-most-once").unwrap();
     let basis = serde_json::json!({
         "checked": 7, "unit": "record", "faults": { "client-crashes": 1 }, "faults-missed": 0,
-        "exclusions": [], "caveat": null,
+        "uncovered": 3, "exclusions": [], "caveat": null,
     });
     assert_eq!(line["basis"], basis);
 }
@@ -113,7 +116,7 @@ fn a_verdict_that_holds_has_its_basis_in_json() {
 #[test]
 fn the_first_violation_of_a_cause_has_its_evidence_and_then_the_remedy() {
     let text = flat(&verdicts(&report(&open(sample::COMMITTED_FIRST)), &layout()));
-    let remedy = Cause::CommittedBeforeProcessing.remedy();
+    let remedy = COMMIT_LAST;
     let diverges =
         ["processed-at-least-once", "because", "crashed after", remedy, "no-commit-passes"];
     assert!(diverges.map(|part| text.find(part).unwrap()).is_sorted(), "{text}");
@@ -166,8 +169,8 @@ fn a_bug_is_blamed_on_the_software_that_ran() {
         panic!()
     };
     let mut violation = violations[0].clone();
-    assert_eq!(advice(&trial, &violation).unwrap(), Cause::CommittedBeforeProcessing.remedy());
-    violation.cause = Cause::FalseDuplicate;
+    assert_eq!(advice(&trial, &violation).unwrap(), COMMIT_LAST);
+    (violation.cause, violation.own_advice) = (Cause::FalseDuplicate, None);
     // The evidence shows billing alone.
     let program = serde_json::from_str::<Command>(r#"["node", "app.js"]"#).ok();
     Arc::make_mut(&mut trial.plan).producers["shop"].program.clone_from(&program);

@@ -24,7 +24,7 @@ fn a_file_sets_every_part_of_its_plan() {
     assert_eq!(plan.topics["audit.log"].partitions, 2);
     assert_eq!(plan.topics.keys().collect::<Vec<_>>(), ["orders", "audit.log"]);
     assert_eq!(plan.producers["shop"].config["acks"], "1");
-    assert_eq!(plan.producers["shop"].every.max.0, Duration::from_millis(3));
+    assert_eq!(plan.producers["shop"].interval().max.0, Duration::from_millis(3));
     assert_eq!(plan.producers["late"].start, Start::ByStep);
     let billing = &plan.groups["billing"];
     assert_eq!(billing.members, ["billing/left", "billing/right"]);

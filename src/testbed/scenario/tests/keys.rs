@@ -139,8 +139,7 @@ fn documented_defaults_equal_those_of_a_file_without_the_key() {
         &lines("RunPlan", &["seed", "end", "heal"], ""),
         &lines("TopicPlan", &["partitions", "replication-factor"], ""),
         &(lines("GroupPlan", &["members", "client"], "") + &lines("App", &app, "app.")),
-        &(lines("ProducerPlan", &["every", "value"], "")
-            + &lines("ProducerApp", &of_producer, "app.")),
+        &(lines("ProducerPlan", &["value"], "") + &lines("ProducerApp", &of_producer, "app.")),
     );
     assert_eq!(file("", "", "", "", ""), written);
     let workers = &schema["$defs"]["App"]["properties"]["workers"]["default"];

@@ -148,7 +148,9 @@ impl Clients<'_> {
             return Some("name a simulated producer that comes earlier in the file");
         };
         let own = &producers[name];
-        if (own.records, own.every, &own.start) != (first.records, first.every, &first.start) {
+        if (own.records, own.interval(), &own.start)
+            != (first.records, first.interval(), &first.start)
+        {
             return Some("give both the same `records`, `every` and `start`");
         }
         let mut programs = groups.values().filter(|group| group.is_program());

@@ -42,6 +42,7 @@ impl Steps<'_> {
             self.trigger(&step.trigger, at.inner("trigger"), found);
             self.action(&step.action, at.inner("action").only(), found);
             has_effect(&step.action, at.inner("action").only(), found);
+            rejection(step, at, found);
         }
         report_wait_cycles(&self.plan.steps, &ids, found);
     }
@@ -564,3 +565,16 @@ const ALL_SUBJECTS: &[Subject] = &[
     Subject::Service,
     Subject::Server,
 ];
+
+fn rejection(step: &Step, at: Cursor<'_>, found: &mut Findings) {
+    let Some(error) = &step.rejected else { return };
+    if !step.action.is_operation() {
+        found.add(at.entry("rejected"), "Kafka cannot reject this step").help(
+            "`rejected` is for an operator's steps, such as `reset-offsets` or `delete-topic`",
+        );
+    } else if error != Step::MAYBE && !error.ends_with("Exception") {
+        found
+            .add(at.value("rejected"), format!("`{error}` is not one of Kafka's errors"))
+            .help("name its exception, such as \"GroupNotEmptyException\", or write \"maybe\"");
+    }
+}

@@ -12,7 +12,7 @@ use super::steps::span;
 
 /// Returns a producer that sends one record after the other from the start, and waits only for the last flush.
 pub(super) fn writer(topic: String, records: u64, every: u64, config: ConfigMap) -> ProducerPlan {
-    ProducerPlan { topic, records, every: up_to(every), config, ..ProducerPlan::default() }
+    ProducerPlan { topic, records, every: Some(up_to(every)), config, ..ProducerPlan::default() }
 }
 
 prop_compose! {

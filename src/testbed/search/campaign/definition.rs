@@ -25,6 +25,7 @@ impl Campaign {
         let mut plan = draw(&(self.strategy)(), seed);
         plan.name = format!("{}-{seed}", self.name);
         plan.run.seed = seed;
+        plan.steps.iter_mut().for_each(retrial_plan::Step::allow_rejection);
         // A shutdown may coincide with a registration. Kafka then tolerates no power loss.
         if plan.steps.iter().any(|step| matches!(step.action, Action::PowerLoss { .. })) {
             except(&mut plan.expectations, Guarantee::ALL, &[Exemption::RegistrationInterrupted]);

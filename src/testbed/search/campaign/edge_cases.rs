@@ -78,7 +78,7 @@ fn crowded() -> impl Strategy<Value = Plan> {
             let app =
                 ProducerApp { records_per_transaction: length, abort_every, ..first.app.clone() };
             let mut second =
-                ProducerPlan { app, every: up_to(every), records: 120, ..first.clone() };
+                ProducerPlan { app, every: Some(up_to(every)), records: 120, ..first.clone() };
             second.config.insert("transactional.id".into(), SECOND_PRODUCER.into());
             plan.producers.insert(SECOND_PRODUCER.into(), second);
             edge_cases.apply(&mut plan);

@@ -127,7 +127,7 @@ impl Late {
                 producer.config.extend(config(&[("request.timeout.ms", "1000")]));
                 producer.app.records_per_transaction = 2;
                 producer.app.abort_every = Some(2);
-                producer.every = up_to(2_000);
+                producer.every = Some(up_to(2_000));
                 let links = one_way(shop, NodeRef::Coordinator(PRODUCER.to_owned()));
                 let ending = when(EventName::TransactionEnding, PRODUCER, acked, None);
                 let delay = Action::Delay { links, by: wait, lasts: Some(ONE_REQUEST) };

@@ -102,17 +102,29 @@ pub(super) fn step(name: String, at: Span, generated: GeneratedAction, wait: Spa
     // The first id is the name itself; later ones add a number. Only a step that another one follows needs its id.
     let mut id = name.clone();
     let first_id = (last > 0).then(|| name.clone());
-    let mut steps = vec![Step { id: first_id, trigger: Trigger::At(at), action: first, say: None }];
+    let mut steps = vec![Step {
+        id: first_id,
+        trigger: Trigger::At(at),
+        action: first,
+        rejected: None,
+        say: None,
+    }];
     for (index, (wait, action)) in (1..).zip(then) {
         let trigger = Trigger::After { step: id, wait };
         id = format!("{name}-{index}");
         let own_id = (index < last).then(|| id.clone());
-        steps.push(Step { id: own_id, trigger, action, say: None });
+        steps.push(Step { id: own_id, trigger, action, rejected: None, say: None });
     }
     steps
 }
 
 /// Returns a step at this time.
 pub(super) fn at(millis: u64, action: Action) -> Step {
-    Step { id: None, trigger: Trigger::At(Span::from_millis(millis)), action, say: None }
+    Step {
+        id: None,
+        trigger: Trigger::At(Span::from_millis(millis)),
+        action,
+        rejected: None,
+        say: None,
+    }
 }

@@ -4,14 +4,15 @@ use std::{sync::Arc, time::Duration};
 
 use retrial_env::{Instant, Lock};
 use retrial_history::{Event, EventId, FaultKind, Loss, NodeName, TrialEvent, Watcher};
-use retrial_machines::{Deployment, Machines, Order, Placement};
-use retrial_plan::{Action, EventName, Links, NodeRef, Party, Plan, Reference};
+use retrial_machines::{Deployment, Machines, Order, Placement, Status};
+use retrial_plan::{Action, EventName, Links, NodeRef, Party, Plan, Reference, Step};
 use retrial_sim::LinkOptions;
 use retrial_types::{Offset, SortedMap};
 use retrial_verdicts::UnfiredStep;
 use tokio::sync::Notify;
 
 use super::faults::{DiskFault, Injection, LinkFault};
+use super::lasting::{Ends, LastingFaults};
 use super::{board::Board, roles, targets};
 use crate::{
     acts::{Act, Acts},
@@ -32,6 +33,7 @@ pub(crate) struct Nemesis {
     progress: Arc<Progress>,
     placement: Placement,
     agenda: Lock<Agenda>,
+    pub(super) lasting: Lock<LastingFaults>,
     /// Signals that the earliest time in `agenda` may have changed.
     changed: Notify,
     trial: NodeName,
@@ -52,6 +54,8 @@ struct Agenda {
     fired_by: SortedMap<String, Act>,
     /// When the faults end that need no heal, by machine.
     ends: SortedMap<NodeRef, Duration>,
+    /// The steps with an id that were to stop a client which had not started, or had finished. Each has that client.
+    found_idle: Vec<(String, NodeName)>,
 }
 
 impl Nemesis {
@@ -73,6 +77,7 @@ impl Nemesis {
             actors,
             progress,
             agenda: Lock::new(agenda),
+            lasting: Lock::default(),
             changed: Notify::new(),
             trial: "trial".into(),
             healthy,
@@ -106,7 +111,13 @@ impl Nemesis {
 
     /// True if a fault has yet to end, or a timed step to fire.
     pub(crate) fn is_busy(&self) -> bool {
-        self.next_time().is_some() || self.agenda.lock().ends.values().any(|end| *end > self.now())
+        self.next_time().is_some() || self.has_timed_faults()
+    }
+
+    /// True if a fault with a duration has yet to end.
+    pub(crate) fn has_timed_faults(&self) -> bool {
+        let agenda = self.agenda.lock();
+        !agenda.heals.is_empty() || agenda.ends.values().any(|end| *end > self.now())
     }
 
     fn now(&self) -> Duration {
@@ -144,7 +155,7 @@ impl Nemesis {
             drop(agenda);
             let Some(heals) = heals else { break };
             for (heal, cause) in heals {
-                self.execute(&heal, Some(cause));
+                self.execute(&heal, Some(cause), Ends::Of(cause));
             }
         }
         let due = self.agenda.lock().board.take_due(now);
@@ -173,16 +184,25 @@ impl Nemesis {
             self.agenda.lock().acted_on.insert(id.clone(), acted_on);
         }
         for action in actions {
+            if self.would_start_idle_client(step, &action) {
+                continue;
+            }
+            self.note_idle_client(step, &action);
             // Only a step does this. The heal at the end of a link fault leaves other faults alone.
             if let Action::Heal { links: Links::Of(node) } = &action {
                 self.on_each(node, |node| _ = self.machines.end_failures(node));
             }
-            self.execute(&action, Some(event));
+            self.execute(&action, Some(event), Ends::All);
             match &action {
                 // A program has to go on while one of its requests is rejected for good.
                 Action::FailCalls { node, lasts, repeats: false, .. }
                 | Action::FailLookups { node, lasts } => {
                     self.agenda.lock().ends.insert(node.clone(), now + lasts.0);
+                }
+                Action::Stall { node, lasts } => {
+                    let mut agenda = self.agenda.lock();
+                    let end = agenda.ends.entry(node.clone()).or_default();
+                    *end = (now + lasts.0).max(*end);
                 }
                 Action::Heal { links: Links::Of(node) } => _ = self.agenda.lock().ends.remove(node),
                 _ => {}
@@ -192,6 +212,29 @@ impl Nemesis {
             }
         }
         self.changed.notify_one();
+    }
+
+    fn note_idle_client(&self, step: &Step, action: &Action) {
+        let (Action::Crash { node } | Action::PowerLoss { node } | Action::Stop { node }) = action
+        else {
+            return;
+        };
+        let Some(id) = &step.id else { return };
+        for node in self.resolve(node).into_iter().filter(|node| self.actors.has(node)) {
+            if matches!(self.machines.status(&node), Some(Status::Waiting | Status::Ended)) {
+                self.agenda.lock().found_idle.push((id.clone(), node));
+            }
+        }
+    }
+
+    /// True for the restart that ends a fault which found no process. It would run a finished producer again, or start a client
+    /// before its time.
+    fn would_start_idle_client(&self, step: &Step, action: &Action) -> bool {
+        let (Action::Restart { node }, Some(fault)) = (action, step.trigger.after()) else {
+            return false;
+        };
+        let nodes = self.resolve(node);
+        self.agenda.lock().found_idle.iter().any(|(id, idle)| id == fault && nodes.contains(idle))
     }
 
     /// True if a link or disk fault may still be active.
@@ -216,11 +259,14 @@ impl Nemesis {
             || self.plan.steps.iter().any(|step| is_endless(&step.action))
     }
 
-    /// Stops firing steps, because the heal phase has begun.
+    /// Stops firing steps. The faults with a duration still end in their time.
     pub(crate) fn retire(&self) {
-        let mut agenda = self.agenda.lock();
-        agenda.board.close();
-        agenda.heals.clear();
+        self.agenda.lock().board.close();
+    }
+
+    /// Forgets when faults would end, because the heal phase ends them all.
+    pub(crate) fn forget_heals(&self) {
+        self.agenda.lock().heals.clear();
     }
 
     /// Resolves a reference to the machines that it currently denotes; empty if no machine has the role.
@@ -315,9 +361,9 @@ impl Nemesis {
         self.machines.start(member, cause);
     }
 
-    pub(super) fn execute(&self, action: &Action, cause: Option<EventId>) {
+    fn execute(&self, action: &Action, cause: Option<EventId>, ends: Ends) {
         let machines = &self.machines;
-        let injection = Injection { nemesis: self, action, cause };
+        let injection = Injection { nemesis: self, action, cause, ends };
         match action {
             Action::Crash { node } => {
                 self.on_each(node, |node| machines.stop(node, Loss::Process, cause));
@@ -326,10 +372,11 @@ impl Nemesis {
                 self.on_each(node, |node| machines.stop(node, Loss::Power, cause));
             }
             Action::Restart { node } => self.on_each(node, |node| machines.start(node, cause)),
-            Action::Pause { node, .. } => self.on_each(node, |node| machines.pause(node, cause)),
-            Action::Resume { node } => self.on_each(node, |node| machines.resume(node, cause)),
+            Action::Pause { node, .. } => self.on_each(node, |node| injection.pause(node)),
+            Action::Resume { node } => self.on_each(node, |node| injection.resume(node)),
             Action::Stall { node, lasts } => self.on_each(node, |node| {
-                self.actors.control(node).stall_until(machines.world.now() + lasts.0);
+                let control = self.actors.control(node);
+                control.stall_until(control.stalled_until().max(machines.world.now() + lasts.0));
                 injection.record(node, FaultKind::Stall, format!("handler stalled for {lasts}"));
             }),
             Action::Throw { node } => self.on_each(node, |node| self.actors.control(node).throw()),
@@ -387,10 +434,7 @@ impl Nemesis {
             Action::DamageLog { node, partition, offset, damage } => self.on_each(node, |node| {
                 injection.damage_log(node, partition, Offset(*offset), *damage)
             }),
-            Action::HealDisk { node } => self.on_each(node, |node| {
-                machines.world.disk(node).heal();
-                injection.record_healed(node, "disk");
-            }),
+            Action::HealDisk { node } => self.on_each(node, |node| injection.heal_disk(node)),
             Action::Skew { node, by_ms } => self.on_each(node, |node| {
                 machines.world.wall_clock(node).jump(*by_ms);
                 injection.record(node, FaultKind::MovedClock, format!("clock moved by {by_ms}ms"));
@@ -407,7 +451,7 @@ impl Nemesis {
             | Action::DeleteOffsets { .. }
             | Action::Describe
             | Action::DeleteRecords { .. }
-            | Action::Elect { .. }) => self.actors.submit(order.clone()),
+            | Action::Elect { .. }) => self.actors.submit(order.clone(), cause),
             Action::Send { .. } => self.send(action, cause),
             Action::Note => {}
         }

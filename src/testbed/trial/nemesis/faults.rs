@@ -3,13 +3,14 @@
 use std::num::NonZeroU64;
 
 use retrial_history::{EventId, FaultKind, LogChange, MachineEvent, NodeName};
-use retrial_machines::{StoredBatch, stored_batch};
+use retrial_machines::{Status, StoredBatch, stored_batch};
 use retrial_plan::{Action, Damage, Link, Links, NodeRef, Span, Target};
 use retrial_sim::{
     DiskControl, Effect, Latency, LinkControl, LinkOptions, Operation, Probability, Repeat,
 };
 use retrial_types::{Offset, TopicPartition};
 
+use super::lasting::{Ends, Lasting, Place};
 use super::{Nemesis, targets::name};
 
 /// The bytes that a full disk still accepts: less than one batch, so that the next append is partial.
@@ -107,6 +108,8 @@ pub(super) struct Injection<'a> {
     pub nemesis: &'a Nemesis,
     pub action: &'a Action,
     pub cause: Option<EventId>,
+    /// The faults that it ends, if it is a repair.
+    pub ends: Ends,
 }
 
 impl Injection<'_> {
@@ -136,6 +139,9 @@ impl Injection<'_> {
         let mut one = self.action.clone();
         for (from, to) in directed(self.nemesis, links) {
             fault.apply(&self.nemesis.machines.world.link(&from, &to));
+            if !matches!(fault, LinkFault::Reset | LinkFault::Forget) {
+                self.keep(Place::Link(from.clone(), to.clone()), Lasting::Link(fault));
+            }
             if let Target::Links(links) = one.target() {
                 let link = Link { from: name(&from), to: name(&to), both_ways: false };
                 *links = Links::Some(vec![link]);
@@ -144,10 +150,53 @@ impl Injection<'_> {
         }
     }
 
+    fn keep(&self, place: Place, fault: Lasting) {
+        self.nemesis.lasting.lock().add(place, self.cause, fault);
+    }
+
+    /// Returns the faults of the place that outlast this repair.
+    fn remaining(&self, place: &Place) -> Vec<Lasting> {
+        self.nemesis.lasting.lock().end(place, self.ends)
+    }
+
     pub(crate) fn heal_links(&self, links: &Links) {
         for (from, to) in directed(self.nemesis, links) {
-            heal_link(&self.nemesis.machines.world.link(&from, &to), &self.nemesis.healthy);
-            self.record_healed(&from, &format!("{from} -> {to}"));
+            let remaining = self.remaining(&Place::Link(from.clone(), to.clone()));
+            let link = self.nemesis.machines.world.link(&from, &to);
+            heal_link(&link, &self.nemesis.healthy, &remaining);
+            if remaining.is_empty() {
+                self.record_healed(&from, &format!("{from} -> {to}"));
+            }
+        }
+    }
+
+    pub(crate) fn heal_disk(&self, node: &NodeName) {
+        let disk = self.nemesis.machines.world.disk(node);
+        disk.heal();
+        let remaining = self.remaining(&Place::Disk(node.clone()));
+        for fault in &remaining {
+            if let Lasting::Disk(fault) = fault {
+                fault.apply(&disk);
+            }
+        }
+        if remaining.is_empty() {
+            self.record_healed(node, "disk");
+        }
+    }
+
+    pub(crate) fn pause(&self, node: &NodeName) {
+        let (machines, place) = (&self.nemesis.machines, Place::Process(node.clone()));
+        // The pauses of an earlier process have ended with it.
+        if machines.status(node) != Some(Status::Paused) {
+            self.nemesis.lasting.lock().end(&place, Ends::All);
+        }
+        self.keep(place, Lasting::Pause);
+        machines.pause(node, self.cause);
+    }
+
+    pub(crate) fn resume(&self, node: &NodeName) {
+        if self.remaining(&Place::Process(node.clone())).is_empty() {
+            self.nemesis.machines.resume(node, self.cause);
         }
     }
 
@@ -155,6 +204,9 @@ impl Injection<'_> {
         let (kind, description) = fault.kind();
         for node in self.nemesis.resolve(node) {
             fault.apply(&self.nemesis.machines.world.disk(&node));
+            if !matches!(fault, DiskFault::Wiped) {
+                self.keep(Place::Disk(node.clone()), Lasting::Disk(fault));
+            }
             if let (DiskFault::Wiped, Some(files)) =
                 (fault, self.nemesis.machines.real_files(&node))
             {
@@ -193,7 +245,8 @@ impl Injection<'_> {
     }
 }
 
-fn heal_link(link: &LinkControl, healthy: &LinkOptions) {
+/// Removes all faults from a link, except for the remaining ones.
+fn heal_link(link: &LinkControl, healthy: &LinkOptions, remaining: &[Lasting]) {
     link.set_latency(healthy.latency);
     let LinkOptions { loss, bandwidth, .. } = link.options();
     if loss != healthy.loss {
@@ -202,15 +255,28 @@ fn heal_link(link: &LinkControl, healthy: &LinkOptions) {
     if bandwidth != healthy.bandwidth {
         link.set_bandwidth(healthy.bandwidth);
     }
-    link.release();
-    link.heal();
+    let (mut is_held, mut is_cut) = (false, false);
+    for fault in remaining {
+        match fault {
+            Lasting::Link(LinkFault::Hold) => is_held = true,
+            Lasting::Link(LinkFault::NetworkPartition) => is_cut = true,
+            Lasting::Link(fault) => fault.apply(link),
+            Lasting::Disk(_) | Lasting::Pause => {}
+        }
+    }
+    if !is_held {
+        link.release();
+    }
+    if !is_cut {
+        link.heal();
+    }
 }
 
 impl Nemesis {
     /// Removes every fault from the links of a machine, without an event in the history.
     pub(crate) fn heal_links_of(&self, node: &NodeName) {
         for (from, to) in directed(self, &Links::Of(name(node))) {
-            heal_link(&self.machines.world.link(&from, &to), &self.healthy);
+            heal_link(&self.machines.world.link(&from, &to), &self.healthy, &[]);
         }
     }
 }

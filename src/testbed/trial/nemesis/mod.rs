@@ -6,6 +6,7 @@
 mod act;
 mod board;
 mod faults;
+mod lasting;
 mod roles;
 mod targets;
 #[cfg(test)]

@@ -3,71 +3,69 @@
 //! Without a window, a dry run of the same seed shows when and where the work happens. The trial equals its dry run up to
 //! the first fault, so that fault can wait for an exact event. The others follow it at the times at which the dry run worked.
 
+mod aims;
+mod durations;
+mod input;
+mod moments;
+mod pace;
+
 use std::{sync::Arc, time::Duration};
 
-use rand::{SeedableRng, seq::IndexedRandom};
+use rand::{RngExt as _, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use retrial_history::History;
 use retrial_machines::sample;
 use retrial_plan::{
-    Action, ChaosFault, ChaosPlan, End, EventName, Link, Links, NodeRef, Plan, Span, SpanRange,
-    Step, Subject, Trigger, Victim,
+    Action, ChaosFault, ChaosPlan, End, Link, Links, NodeRef, Plan, Span, SpanRange, Step, Subject,
+    Trigger, Victim,
 };
 use retrial_types::SortedSet;
 
-use super::moments::{Moment, moments};
+use self::aims::{Aim, aims, at_early_commits};
+use self::durations::{Durations, Length};
+use self::moments::{Moment, moments};
 
 /// A separate random stream, independent of the seed's other uses.
 const STREAM: u64 = 0x6368_616f;
 
-/// The moments at which work is half done, each with the faults that can undo it. The first that the plan allows is used.
-const AIMS: [(EventName, &[ChaosFault]); 6] = {
-    use ChaosFault::*;
-    [
-        // The record may be committed, and is not processed yet. Of a real program, only the commit is visible.
-        (EventName::Processing, &[Crash, PowerLoss, Freeze]),
-        (EventName::Committed, &[Crash, PowerLoss, Freeze]),
-        // It is processed, and may not be committed yet.
-        (EventName::Processed, &[Crash, PowerLoss, Freeze]),
-        // The leader has it, and its producer does not know that yet.
-        (EventName::Appended, &[Reset, ForgetConnections, Crash]),
-        // The leader has it, and no follower does yet.
-        (EventName::Appended, &[NetworkPartition, Hold]),
-        // It is acknowledged, and may be neither replicated nor synced.
-        (EventName::Acked, &[PowerLoss, Crash]),
-    ]
-};
-
-/// One in this many seeds begins with a random fault instead of one of [`AIMS`].
-const RANDOM_EVERY: u64 = 4;
+/// One in this many seeds begins with a random fault instead of an [`Aim`].
+const RANDOM_EVERY: u64 = 6;
 
 /// The time that the last steps of a fault need after its duration.
 const LAST_STEPS: Duration = Duration::from_secs(1);
 
 /// Returns the plan with `[chaos]` expanded into steps, so that rerunning the result generates nothing new.
-pub fn expand(
-    plan: &Arc<Plan>,
-    seed: u64,
-    dry_run: impl FnOnce(&Arc<Plan>) -> History,
-) -> Arc<Plan> {
+pub fn expand(plan: &Arc<Plan>, seed: u64, run: impl Fn(&Arc<Plan>) -> History) -> Arc<Plan> {
     let Some(chaos) = &plan.chaos else { return Arc::clone(plan) };
-    let with = |steps: Vec<Step>| {
+    let with = |plan: &Plan, steps: Vec<Step>| {
         let steps = [plan.steps.clone(), steps, disk_steps(plan, chaos)].concat();
-        Arc::new(Plan { chaos: None, steps, ..(**plan).clone() })
+        Plan { chaos: None, steps, ..plan.clone() }
     };
+    let run_load = |mut plan: Plan| {
+        // What is known of real programs is cached by their plan, so that stays as it is.
+        if !plan.needs_host() {
+            (plan.run.heal, plan.expectations) = (false, Vec::new());
+        }
+        run(&Arc::new(plan))
+    };
+    let dry_run = |plan: &Plan| run_load(with(plan, Vec::new()));
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     rng.set_stream(STREAM);
-    let mut generator = Generator { plan, chaos, rng, steps: Vec::new(), count: 0 };
+    let mut plan = Plan::clone(plan);
     if chaos.is_aimed() {
-        let mut work = moments(plan, &dry_run(&with(Vec::new())));
-        work.retain(|moment| moment.at < generator.deadline());
-        generator.follow(&work, seed);
+        pace::choose(&mut plan, &mut rng, &dry_run);
     }
-    // A cluster without clients can still be tested.
-    if generator.steps.is_empty() {
-        generator.fill_window();
+    let plan = &plan;
+    let work = if chaos.is_aimed() { moments(plan, &dry_run(plan)) } else { Vec::new() };
+    let generate = |chaos| Generator::new(plan, chaos, rng.clone()).generate(&work, seed);
+    let (steps, risks_input) = generate(chaos);
+    let faulty = with(plan, steps);
+    if !risks_input || !input::is_mostly_lost(plan, chaos, &run_load(faulty.clone())) {
+        return Arc::new(faulty);
     }
-    with(generator.steps)
+    // The trial would have too little to check.
+    let careful = ChaosPlan { spares_producers: true, ..chaos.clone() };
+    Arc::new(with(plan, generate(&careful).0))
 }
 
 /// A program's disk is simulated only if a step concerns it. That must not depend on which faults the seed picks.
@@ -81,6 +79,7 @@ fn disk_steps(plan: &Plan, chaos: &ChaosPlan) -> Vec<Step> {
         id: None,
         trigger: Trigger::At(Span::default()),
         action: Action::HealDisk { node },
+        rejected: None,
         say: None,
     };
     programs.map(step).collect()
@@ -89,10 +88,15 @@ fn disk_steps(plan: &Plan, chaos: &ChaosPlan) -> Vec<Step> {
 struct Generator<'p> {
     plan: &'p Plan,
     chaos: &'p ChaosPlan,
+    /// The kinds among which a random fault is chosen.
+    faults: Vec<ChaosFault>,
+    durations: Durations<'p>,
     rng: ChaCha8Rng,
     steps: Vec<Step>,
     /// The number of faults so far.
     count: usize,
+    /// True if one of them may cost a producer its records.
+    risks_input: bool,
 }
 
 /// A fault without its time.
@@ -102,13 +106,32 @@ struct Choice {
     lasts: Duration,
 }
 
-impl Generator<'_> {
+impl<'p> Generator<'p> {
+    fn new(plan: &'p Plan, chaos: &'p ChaosPlan, rng: ChaCha8Rng) -> Self {
+        let mut faults = chaos.faults.clone();
+        faults.retain(|fault| !chaos.targets(*fault, plan).is_empty());
+        let (durations, steps) = (Durations::new(plan, chaos), Vec::new());
+        Generator { plan, chaos, faults, durations, rng, steps, count: 0, risks_input: false }
+    }
+
+    /// Returns the steps, and whether they may cost a producer its records.
+    fn generate(mut self, work: &[Moment], seed: u64) -> (Vec<Step>, bool) {
+        if self.chaos.is_aimed() {
+            self.follow(&work[..work.partition_point(|moment| moment.at < self.deadline())], seed);
+        }
+        // A cluster without clients can still be tested.
+        if self.steps.is_empty() {
+            self.fill_window();
+        }
+        (self.steps, self.risks_input)
+    }
+
     fn fill_window(&mut self) {
         let (Span(mut at), Span(until)) = self.chaos.window();
         while self.count < ChaosPlan::MAX_FAULTS {
             at += self.sample(self.chaos.every);
             let is_due = at <= until && at < self.deadline();
-            let Some(choice) = self.random().filter(|_| is_due) else { break };
+            let Some(choice) = self.random(Length::Any).filter(|_| is_due) else { break };
             at = self.add(choice, Trigger::At(Span(at)), at);
         }
     }
@@ -120,79 +143,57 @@ impl Generator<'_> {
         };
         let mut began = first.at;
         let mut ended = self.add(choice, first.trigger(self.plan), began);
+        // Swarm testing: a seed with few kinds of fault repeats them, and so reaches states that a mix would undo.
+        let kinds = self.rng.random_range(1..=self.faults.len() as u32);
+        self.faults = self.faults.sample(&mut self.rng, kinds as usize).copied().collect();
         while self.count < ChaosPlan::MAX_FAULTS {
             let earliest = ended + self.sample(self.chaos.every);
             let next = work.get(work.partition_point(|moment| moment.at < earliest));
-            let Some((next, choice)) = next.zip(self.random()) else { break };
+            let Some((next, choice)) = next.zip(self.random(Length::Further)) else { break };
             let trigger = Trigger::After { step: self.last_id(), wait: Span(next.at - began) };
             began = next.at;
             ended = self.add(choice, trigger, began);
         }
-        // The load waits for steps, and not for the end of a fault. If the clients finished first, the heal phase would cut a
-        // network partition short, before the election that loses their records.
-        if let Some((wait, action)) = self.steps.last().and_then(|step| step.action.end()) {
-            let trigger = Trigger::After { step: self.last_id(), wait };
-            self.steps.push(Step { id: None, trigger, action, say: None });
-        }
     }
 
-    /// Returns one of [`AIMS`] for one group or topic. Consecutive seeds take them in turn, so that a short sweep has them all.
+    /// Returns a fault at one of the [`aims`]. Consecutive seeds take them in turn, so that a short sweep has them all.
     fn aimed<'w>(&mut self, work: &'w [Moment], seed: u64) -> Option<(&'w Moment, Choice)> {
-        let mut aims = Vec::new();
-        for (event, faults) in AIMS {
-            let Some(&fault) = faults.iter().find(|fault| self.chaos.faults.contains(fault)) else {
-                continue;
-            };
-            let targets = self.chaos.targets(fault, self.plan);
-            let fits =
-                |moment: &&Moment| moment.event == event && targets.contains(&moment.machine);
-            let mut moments: Vec<_> = work.iter().filter(fits).collect();
-            moments.sort_by_key(|moment| &moment.of);
-            aims.extend(
-                moments.chunk_by(|one, next| one.of == next.of).map(|same| (fault, same.to_vec())),
-            );
-        }
-        if aims.is_empty() || seed.is_multiple_of(RANDOM_EVERY) {
+        let early = at_early_commits(self.plan, self.chaos, work);
+        let all = aims(self.plan, self.chaos, work);
+        let Aim { fault, length, moments } = if !early.is_empty() && self.rng.random() {
+            early.choose(&mut self.rng)?
+        } else if all.is_empty() || seed.is_multiple_of(RANDOM_EVERY) {
             return None;
-        }
-        let turn = (seed - seed / RANDOM_EVERY) % aims.len() as u64;
-        let (fault, moments) = aims.swap_remove(turn as usize);
-        let moment = self.early(&moments)?;
-        let links = links_in_cluster(self.plan, &moment.machine);
-        let (victim, lasts) = match fault {
-            // Its clients still reach it, so it goes on accepting records until it is replaced.
-            ChaosFault::NetworkPartition | ChaosFault::Hold if !links.is_empty() => {
-                (Victim::Links(Links::Some(links)), self.chaos.failover_duration())
-            }
-            _ => (Victim::Node(moment.machine.clone()), self.chaos.duration()),
+        } else {
+            &all[((seed - seed / RANDOM_EVERY) % all.len() as u64) as usize]
         };
-        Some((moment, Choice { fault, victim, lasts: self.sample(lasts) }))
+        let moment = *moments.choose(&mut self.rng)?;
+        let links = links_in_cluster(self.plan, &moment.machine);
+        let victim = match length {
+            // Its clients still reach it, so it goes on accepting records until it is replaced.
+            Length::Failover if !links.is_empty() => Victim::Links(Links::Some(links)),
+            _ => Victim::Node(moment.machine.clone()),
+        };
+        let lasts = self.durations.choose(&moment.machine.to_string(), *length, &mut self.rng);
+        Some((moment, Choice { fault: *fault, victim, lasts }))
     }
 
     /// Returns a random fault, at a moment of its victim if that has any.
     fn unaimed<'w>(&mut self, work: &'w [Moment]) -> Option<(&'w Moment, Choice)> {
-        let choice = self.random()?;
+        let choice = self.random(Length::Any)?;
         let is_own = |moment: &Moment| matches!(&choice.victim, Victim::Node(node) if *node == moment.machine);
         let has_own = work.iter().any(is_own);
         let moments: Vec<_> = work.iter().filter(|moment| !has_own || is_own(moment)).collect();
-        Some((self.early(&moments)?, choice))
+        Some((moments.choose(&mut self.rng)?, choice))
     }
 
-    /// Picks a moment within one interval of the first, which leaves the rest of the work to further faults.
-    fn early<'w>(&mut self, moments: &[&'w Moment]) -> Option<&'w Moment> {
-        let latest = moments.first()?.at + self.chaos.every.max.0;
-        moments[..moments.partition_point(|moment| moment.at <= latest)]
-            .choose(&mut self.rng)
-            .copied()
-    }
-
-    fn random(&mut self) -> Option<Choice> {
+    fn random(&mut self, length: Length) -> Option<Choice> {
         let Generator { plan, chaos, .. } = *self;
-        let lasts = self.sample(chaos.duration());
-        let mut faults = chaos.faults.clone();
-        faults.retain(|fault| !chaos.targets(*fault, plan).is_empty());
-        let fault = *faults.choose(&mut self.rng)?;
+        let stated = chaos.lasts.map(|lasts| self.sample(lasts));
+        let fault = *self.faults.choose(&mut self.rng)?;
         let node = chaos.targets(fault, plan).choose(&mut self.rng)?.clone();
+        let lasts = stated
+            .unwrap_or_else(|| self.durations.choose(&node.to_string(), length, &mut self.rng));
         Some(Choice { fault, victim: fault.victim(node, plan), lasts })
     }
 
@@ -205,11 +206,13 @@ impl Generator<'_> {
     ) -> Duration {
         let lasts = lasts.min(self.deadline() - at);
         self.count += 1;
+        self.risks_input |= input::is_at_risk(self.plan, self.chaos, fault, &victim, lasts);
         for mut step in fault.steps(self.last_id(), trigger, victim, Span(lasts)) {
             // Only `stop` also applies to a group, which may have the machine's name.
             if let Action::Stop { node: NodeRef::Name(name) } = &mut step.action {
                 *name = self.plan.reference(name, Subject::MACHINES);
             }
+            step.allow_rejection();
             self.steps.push(step);
         }
         at + lasts

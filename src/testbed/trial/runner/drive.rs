@@ -1,5 +1,6 @@
 //! Drives a trial through its phases: set up, load and faults, heal, drain, check.
 
+mod drain;
 mod rounds;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -11,19 +12,19 @@ use retrial_history::{
     TrialEvent,
 };
 use retrial_machines::{
-    Machines, Placement, Program, Status, add_brokers, bootstrap, contents, transactions,
+    Machines, Placement, Program, add_brokers, bootstrap, contents, transactions,
 };
 use retrial_model::Timelines;
-use retrial_plan::{Action, End, Plan, Start};
+use retrial_plan::{End, Plan, Start};
 use retrial_sim::{Digest, DiskControl, Message, World};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use retrial_verdicts::{TrialEnd, UnfiredStep};
 
-use super::{links::link_options, setup::longest_session};
+use super::links::link_options;
 use crate::nemesis::Nemesis;
 use crate::workload::{
     Actors, Auditor, FinalState, Progress, RealClients, Schedule, Simulated, add_clients,
-    audit_program, is_harmless,
+    audit_program,
 };
 
 /// How often the driver checks whether the trial is quiescent. It affects only when the trial ends.
@@ -377,15 +378,32 @@ impl<'h> Driver<'h> {
         Err(TrialEnd::NoProgress { what })
     }
 
+    /// True if a fault has not lasted as long as it says. If the limit would cut it short, the trial has no result.
+    fn has_timed_faults(&self, limit: Instant) -> Ended<bool> {
+        let is_active = self.nemesis.has_timed_faults();
+        if is_active && self.world.now() >= limit {
+            self.cut_off(LIMIT_KEY);
+            let limit = self.plan.limit();
+            let what = format!("a fault has not ended, and the trial was over after {limit}");
+            return Err(TrialEnd::NoProgress { what });
+        }
+        Ok(is_active)
+    }
+
     /// Waits until the plan's end, while load and faults run.
     async fn load(&self, limit: Instant) -> Ended<PhaseEnd> {
         if let End::At(at) = self.plan.run.end {
             let end = Instant::default() + at.0;
-            while self.plan.has_programs() && self.world.now() + POLL_INTERVAL < end {
+            // It wakes as often as without a fixed end, so that the end changes nothing before its time.
+            while self.world.now() + POLL_INTERVAL < end {
                 self.host.check_setup(self, false)?;
                 self.world.sleep(POLL_INTERVAL).await;
             }
             self.world.sleep_until(end).await;
+            self.nemesis.retire();
+            while self.plan.run.heal && self.has_timed_faults(limit)? {
+                self.world.sleep(POLL_INTERVAL).await;
+            }
             return Ok(PhaseEnd::End);
         }
         if let Some(end) = self.rounds(limit).await? {
@@ -397,80 +415,19 @@ impl<'h> Driver<'h> {
             let pending = self.progress.pending(&self.machines);
             let called = self.nemesis.is_done() && self.actors.all_triggered();
             tracing::debug!(at = ?now, ?pending, called, "load");
-            if let Some(open) = pending {
+            if self.has_timed_faults(limit)? {
+                // However idle the clients are, the cluster has yet to react to the rest of the fault.
+            } else if let Some(open) = pending {
                 if let Some(phase_end) = self.phase_end(&open, limit)? {
                     return Ok(phase_end);
                 }
             } else {
-                // Without a heal there is no drain, in which members linger.
-                let lingers = !self.plan.run.heal && self.host.lingers(self, Phase::Load);
+                // Without a heal there is no drain, in which members linger and the operator finishes.
+                let lingers = !self.plan.run.heal
+                    && (self.actors.is_operating() || self.host.lingers(self, Phase::Load));
                 // A step that never fired shows in the report.
                 if (called && !lingers) || now >= limit || self.progress.is_stalled(now) {
                     return Ok(PhaseEnd::Quiescent);
-                }
-            }
-            self.world.sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    /// Ends every fault, and starts every machine that a fault or an error took down.
-    fn heal(&self) {
-        self.record(TrialEvent::Phase { phase: Phase::Heal });
-        let mut ends_fault = self.nemesis.has_open_faults();
-        self.nemesis.retire();
-        self.world.heal_all();
-        for name in self.machines.names() {
-            self.nemesis.heal_links_of(&name);
-            ends_fault |= self.machines.end_failures(&name);
-            if self.actors.has(&name) {
-                self.actors.control(&name).stall_until(Instant::default());
-            }
-        }
-        for name in self.machines.names() {
-            self.machines.resume(&name, None);
-            let status = self.machines.status(&name);
-            // Clients that have exited stay down; brokers and controllers restart.
-            let is_ended_server = status == Some(Status::Ended) && !self.actors.has(&name);
-            let is_shutting_down_server =
-                self.machines.is_shutting_down(&name) && !self.actors.has(&name);
-            if status == Some(Status::Down) || is_ended_server || is_shutting_down_server {
-                self.machines.start(&name, None);
-                ends_fault = true;
-            }
-        }
-        if ends_fault {
-            self.progress.on_healed(self.world.now());
-        }
-    }
-
-    /// Waits until the trial is quiescent and its groups have been stable for as long as a dead member can go
-    /// unnoticed.
-    async fn drain(&self, limit: Instant, heals_by: Instant) -> Ended<PhaseEnd> {
-        let mut settled_since = None;
-        loop {
-            self.host.check_setup(self, false)?;
-            let now = self.world.now();
-            let pending = self.progress.pending(&self.machines);
-            let pending = pending.or_else(|| self.progress.unsettled(&self.machines));
-            let pending = pending.or_else(|| self.unhealed(heals_by));
-            match pending {
-                None => {
-                    let window = notice_window(&self.plan, &*self.progress.real);
-                    let lingers = self.host.lingers(self, Phase::Drain) && now < limit;
-                    let loaded = self
-                        .progress
-                        .with_timelines(|model| model.advance.last_group_load)
-                        .min(limit);
-                    if loaded.max(*settled_since.get_or_insert(now)) + window <= now && !lingers {
-                        return Ok(PhaseEnd::Quiescent);
-                    }
-                }
-                Some(open) => {
-                    tracing::debug!(at = ?now, open, "not quiescent");
-                    if let Some(phase_end) = self.phase_end(&open, limit)? {
-                        return Ok(phase_end);
-                    }
-                    settled_since = None;
                 }
             }
             self.world.sleep(POLL_INTERVAL).await;
@@ -596,18 +553,4 @@ impl<'h> Driver<'h> {
             }
         }
     }
-}
-
-/// Returns how long a dead member can go unnoticed: the longest session timeout of the plan's groups. A plan without
-/// faults has no dead members.
-fn notice_window(plan: &Plan, real: &dyn RealClients) -> Duration {
-    let mut actions = plan.steps.iter().map(|step| &step.action);
-    // A real program that is stopped may end without leaving its group.
-    let leaves = |action: &Action| matches!(action, Action::Stop { .. }) && !plan.has_programs();
-    // Fresh input has shown that every partition has a live owner, or the idle timeout has passed.
-    let is_probed = plan.run.paced && plan.milestones() > 0;
-    if is_probed || actions.all(|action| is_harmless(action) || leaves(action)) {
-        return Duration::ZERO;
-    }
-    longest_session(plan).max(real.longest_session())
 }

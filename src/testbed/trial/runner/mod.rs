@@ -6,7 +6,6 @@ mod chaos_tests;
 mod drive;
 mod links;
 mod messages;
-mod moments;
 mod run;
 mod setup;
 #[cfg(test)]

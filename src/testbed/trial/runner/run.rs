@@ -144,13 +144,15 @@ pub fn simulate<'a>(
     amend(&mut history);
     let timelines = driven.timelines.unwrap_or_else(|| Timelines::new(&history.setup));
     let model = Model::with(&history, timelines);
-    let CheckResults { expectation_results: judgements, broken, hangs, reached } =
+    let CheckResults { expectation_results, problems, impact, broken, hangs, reached } =
         check_trial(plan, model);
     let trial = Trial {
         plan: Arc::clone(plan),
         variant: variant.map(str::to_owned),
         seed,
-        expectation_results: judgements,
+        expectation_results,
+        problems,
+        impact,
         unfired: driven.unfired,
         world: driven.digest.map_or(0, |digest| digest.0),
         messages: driven.messages,

@@ -123,7 +123,7 @@ fn an_operator_adds_a_broker_moves_a_partition_to_it_and_adds_another() {
     let steps = r#"
     { at = "5s", do = "add-broker", node = "b4" },
     { id = "in", when = "unfenced", of = "b4", do = "reassign", partition = "orders-0", replicas = ["b4", "b3"] },
-    { after = "in", wait = "10s", do = "elect", partition = "orders-0", election = "preferred" },
+    { after = "in", wait = "10s", do = "elect", partition = "orders-0", election = "preferred", rejected = "ElectionNotNeededException" },
     { after = "in", wait = "15s", do = "add-partitions", topic = "orders", partitions = 3 },
     { after = "in", wait = "16s", do = "alter-config", topic = "orders", config.min.insync.replicas = 1 },
     { at = "50s", do = "network-partition", links = ["leader:orders-0 -> follower:orders-0"], for = "1s" },
@@ -295,6 +295,7 @@ fn a_bare_chaos_table_injects_faults_that_a_replicated_cluster_survives() {
          producers.shop = { topic = 'orders', records = 60, every = '1s' }\n[chaos]\n\
          [[expect]]\nguarantee = 'acked-records-survive'\nof = 'shop'\nverdict = 'holds'",
     );
-    let trial = passing(&plan);
-    assert!(trial.plan.steps.len() >= 5, "{:?}", trial.plan.steps);
+    let trials = [1, 2, 3, 4].map(|seed| run_trial(&plan, None, seed));
+    assert!(trials.iter().all(Trial::passed));
+    assert!(trials.iter().any(|trial| trial.plan.steps.len() >= 5));
 }

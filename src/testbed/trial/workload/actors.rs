@@ -3,7 +3,7 @@
 use retrial_env::Lock;
 use std::sync::Arc;
 
-use retrial_history::{Event, NodeName};
+use retrial_history::{Event, EventId, NodeName};
 use retrial_plan::{Action, Plan, Start};
 use retrial_types::SortedMap;
 use tokio::sync::mpsc;
@@ -19,18 +19,29 @@ pub(crate) struct Actors {
     /// Actors that are waiting for their start trigger.
     waiting: Lock<Vec<(EventMatcher, Vec<NodeName>)>>,
     /// The queue of admin operations that steps send to the operator's program.
-    operations: mpsc::UnboundedSender<Action>,
+    operations: mpsc::UnboundedSender<Operation>,
+    /// Each unfinished operation has a reference.
+    unfinished: Arc<()>,
+}
+
+/// An action for the operator. It counts as unfinished until it is dropped.
+pub(crate) struct Operation {
+    pub action: Action,
+    /// The event of its step.
+    pub step: Option<EventId>,
+    _unfinished: Arc<()>,
 }
 
 impl Actors {
     /// Also returns the receiving end of the queue of admin operations.
-    pub(crate) fn new(plan: &Plan) -> (Self, mpsc::UnboundedReceiver<Action>) {
+    pub(crate) fn new(plan: &Plan) -> (Self, mpsc::UnboundedReceiver<Operation>) {
         let (operations, receiver) = mpsc::unbounded_channel();
         let mut actors = Actors {
             machines: SortedMap::new(),
             controls: SortedMap::new(),
             waiting: Lock::default(),
             operations,
+            unfinished: Arc::default(),
         };
         for (name, producer) in &plan.producers {
             actors.add(name, vec![name.as_str().into()], &producer.start);
@@ -79,9 +90,15 @@ impl Actors {
         Arc::clone(self.controls.get(node).expect("the loader knows every actor"))
     }
 
-    pub(crate) fn submit(&self, operation: Action) {
+    pub(crate) fn submit(&self, action: Action, step: Option<EventId>) {
+        let operation = Operation { action, step, _unfinished: Arc::clone(&self.unfinished) };
         // The operator runs for the whole trial, so sending fails only once the operation no longer matters.
         let _ = self.operations.send(operation);
+    }
+
+    /// True if the operator has not finished all operations.
+    pub(crate) fn is_operating(&self) -> bool {
+        Arc::strong_count(&self.unfinished) > 1
     }
 
     /// True if some actor still waits for an event of this kind.

@@ -288,7 +288,7 @@ async fn reached(
 /// Returns the program that executes admin operations and reads back on request; it never ends.
 pub(crate) fn audit_program(
     auditor: Arc<Auditor>,
-    operations: mpsc::UnboundedReceiver<Action>,
+    operations: mpsc::UnboundedReceiver<super::actors::Operation>,
     machines: &Machines,
     node: &NodeName,
 ) -> Program {
@@ -312,7 +312,7 @@ pub(crate) fn audit_program(
                 match operation {
                     Some(operation) => {
                         let Auditor { bootstrap, plan, .. } = &*auditor;
-                        operator::execute(&env, bootstrap, &recorder, plan, operation).await;
+                        operator::execute(&env, bootstrap, &recorder, plan, &operation).await;
                     }
                     None => {
                         let findings = auditor.audit(&env).await.map_err(|e| e.to_string());

@@ -61,6 +61,8 @@ enum Next {
     Step,
     /// Skip the rest of this round and poll again.
     PollAgain,
+    /// The poll was empty, so that only a commit by time is left to do.
+    Idle,
     End(Exit),
     /// Abort the transaction, and poll again.
     Abort,
@@ -82,6 +84,8 @@ struct Run {
     next_worker: usize,
     /// When the program last committed, and how many records it has handled since.
     committed: (Instant, u64),
+    /// True if it has received records since its last commit that succeeded or was asynchronous.
+    has_uncommitted: bool,
     backoff: Backoff,
     /// The consecutive failures in the kafkajs loop, reset by a rebalance.
     retries: u32,
@@ -127,6 +131,7 @@ impl Run {
         let handler = Handler::new(&app, env, "app");
         let mut run = Run {
             committed: (env.clock.now(), 0),
+            has_uncommitted: false,
             backoff: Backoff::default(),
             retries: 0,
             app,
@@ -173,9 +178,13 @@ impl Run {
                 app.recorder.error(&error);
             }
             for step in &app.app.steps {
-                match self.step(*step).await {
+                let next = match self.step(*step).await {
+                    Next::Idle => self.commit_by_time().await,
+                    next => next,
+                };
+                match next {
                     Next::Step => {}
-                    Next::PollAgain => continue 'round,
+                    Next::PollAgain | Next::Idle => continue 'round,
                     Next::End(exit) => return exit,
                     Next::Abort => match self.abort().await {
                         Ok(()) => continue 'round,
@@ -221,12 +230,7 @@ impl Run {
             LoopStep::ProcessWhilePolling => self.process_while_polling().await,
             LoopStep::ProcessThenCommit => self.process(Some(CommitOf::Consumed)).await,
             LoopStep::ProcessThenCommitRecord => self.process(Some(CommitOf::Record)).await,
-            LoopStep::Commit | LoopStep::CommitAsync if !self.is_commit_due() => Next::Step,
-            LoopStep::Commit => self.commit(None).await,
-            LoopStep::CommitAsync => match self.consumer.commit_async(None) {
-                Ok(_) => Next::Step,
-                Err(error) => self.on_error(&error).await,
-            },
+            LoopStep::Commit | LoopStep::CommitAsync => self.commit_if_due(step).await,
             LoopStep::HandOff => {
                 for record in std::mem::take(&mut self.batch) {
                     let PolledRecord { partition, offset, .. } = record.clone();
@@ -242,6 +246,32 @@ impl Run {
             LoopStep::BeginTransaction | LoopStep::SendOffsets | LoopStep::CommitTransaction => {
                 self.transact(step).await
             }
+        }
+    }
+
+    async fn commit_if_due(&mut self, step: LoopStep) -> Next {
+        if !self.is_commit_due() {
+            return Next::Step;
+        }
+        let next = match step {
+            LoopStep::CommitAsync => match self.consumer.commit_async(None) {
+                Ok(_) => Next::Step,
+                Err(error) => self.on_error(&error).await,
+            },
+            _ => self.commit(None).await,
+        };
+        self.has_uncommitted &= !matches!(next, Next::Step);
+        next
+    }
+
+    /// Ends a round whose poll was empty. librdkafka fails a commit without new offsets, so there is none of those.
+    async fn commit_by_time(&mut self) -> Next {
+        let Some(step) = self.app.app.timed_commit().filter(|_| self.has_uncommitted) else {
+            return Next::PollAgain;
+        };
+        match self.commit_if_due(step).await {
+            Next::Step => Next::PollAgain,
+            next => next,
         }
     }
 
@@ -354,12 +384,13 @@ impl Run {
         self.batch.clear();
         // An empty poll is an event only if it follows one with records.
         if delivered.is_empty() && !self.busy {
-            return Next::PollAgain;
+            return Next::Idle;
         }
         self.busy = !delivered.is_empty();
         self.batch = self.app.record_poll(delivered);
         self.next = next_offsets(&self.batch);
-        if self.busy { Next::Step } else { Next::PollAgain }
+        self.has_uncommitted |= self.busy;
+        if self.busy { Next::Step } else { Next::Idle }
     }
 
     /// Handles the batch, and commits after each record if the loop says so.

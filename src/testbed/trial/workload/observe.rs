@@ -23,8 +23,13 @@ impl ClientRecorder {
 
     /// Records an error that a call of the client returned.
     pub(crate) fn error(&self, error: &ClientError) {
+        self.error_of(None, error);
+    }
+
+    /// Like [`Self::error`], for a call that this event has caused.
+    pub(crate) fn error_of(&self, cause: Option<EventId>, error: &ClientError) {
         let name = error.exception_name().into();
-        self.observe(ClientEvent::Error { name, message: error.to_string().into() });
+        self.record(cause, ClientEvent::Error { name, message: error.to_string().into() });
     }
 }
 

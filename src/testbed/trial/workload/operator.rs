@@ -1,6 +1,7 @@
 //! Executes the admin operations of the plan's steps, one at a time.
 //!
-//! If the cluster rejects an operation or it times out, the error is recorded and the next operation proceeds.
+//! If the cluster rejects an operation or it times out, the error is recorded with its step as the cause, and the next operation
+//! proceeds.
 
 use retrial_client::{
     Admin, AdminConfig, ClientError, Consumer, ElectionType, NewTopic, OffsetsByPartition,
@@ -11,7 +12,7 @@ use retrial_env::{Address, Clock, Env, Instant};
 use retrial_plan::{self as plan, Action, Plan, SeekTo, Span};
 use retrial_types::{BrokerId, Offset, SortedMap, Timestamp, TopicPartition};
 
-use super::{describe, observe::ClientRecorder};
+use super::{actors::Operation, describe, observe::ClientRecorder};
 
 /// Executes one admin operation with a new client.
 pub(super) async fn execute(
@@ -19,9 +20,9 @@ pub(super) async fn execute(
     bootstrap: &[Address],
     recorder: &ClientRecorder,
     plan: &Plan,
-    operation: Action,
+    operation: &Operation,
 ) {
-    let done = match operation {
+    let done = match operation.action.clone() {
         Action::ResetOffsets { group, to } => reset_offsets(env, bootstrap, &group, plan, to).await,
         Action::DeleteOffsets { group } => delete_offsets(env, bootstrap, &group, plan).await,
         Action::Describe => return describe::start(env, bootstrap, plan),
@@ -30,7 +31,7 @@ pub(super) async fn execute(
         }
     };
     if let Err(error) = done {
-        recorder.error(&error);
+        recorder.error_of(operation.step, &error);
     }
 }
 

@@ -20,7 +20,11 @@ use retrial_protocol::batch::RecordHeader;
 use retrial_types::{Timestamp, TopicName};
 
 use super::pace::Backoff;
-use super::{Control, observe::ClientRecorder, sending::RecordedProducer};
+use super::{
+    Control,
+    observe::ClientRecorder,
+    sending::{Outbox, RecordedProducer},
+};
 
 /// The state of a producer application that survives restarts.
 pub(super) struct ProducerApp {
@@ -37,8 +41,9 @@ pub(super) struct ProducerApp {
     pub pacer: Option<Arc<super::serial::Pacer>>,
     pub stories: Option<Arc<super::stories::Stories>>,
     /// The number of the next record. It survives a crash, as the position of a durable input would, so a send with an
-    /// unknown outcome is not repeated.
+    /// unknown outcome is repeated only from the outbox.
     pub next: AtomicU64,
+    pub outbox: Outbox,
     /// The number of records that it has made beyond those of its plan.
     pub extras: AtomicU64,
     /// The timestamp of the latest record of each story that steps have sent, by its pass and key.
@@ -101,6 +106,7 @@ impl Run {
     /// Runs the program. Fails on an error that is fatal to a transactional producer.
     async fn run(mut self) -> Result<Exit, ClientError> {
         self.sending.initialise().await?;
+        self.resend_outbox().await?;
         self.send_all().await?;
         let app = Arc::clone(&self.app);
         if !self.uncommitted.is_empty() && app.plan.app.exit == ProducerExit::Close {
@@ -118,6 +124,19 @@ impl Run {
         }
         app.recorder.record(None, ProgramEvent::ProducerDone { abandoned });
         Ok(Exit::Graceful)
+    }
+
+    /// Sends again what an earlier process has left without an acknowledgement, if the plan says to resend.
+    async fn resend_outbox(&mut self) -> Result<(), ClientError> {
+        if self.app.plan.app.on_error != OnSendError::Resend || self.sending.is_transactional() {
+            return Ok(());
+        }
+        self.sending.outbox = Some(Arc::clone(&self.app.outbox));
+        let left = self.app.outbox.lock().clone();
+        for (number, attempt) in left {
+            self.send(number, attempt + 1).await?;
+        }
+        Ok(())
     }
 
     /// Flushes the producer. Returns false on timeout.
@@ -163,7 +182,7 @@ impl Run {
             app.next.store(number + 1, Ordering::Relaxed);
             self.send(number, 1).await?;
             self.after_send().await?;
-            due = due.max(self.env.clock.now()) + sample(&app.plan.every, &mut self.rng);
+            due = due.max(self.env.clock.now()) + sample(&app.plan.interval(), &mut self.rng);
         }
         Ok(())
     }

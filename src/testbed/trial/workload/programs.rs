@@ -42,6 +42,7 @@ pub(crate) fn add_clients(
             pacer: pacer.clone(),
             stories: stories.clone(),
             next: AtomicU64::new(0),
+            outbox: Default::default(),
             story_times: Default::default(),
             extras: AtomicU64::new(0),
             is_paced: plan.run.paced,

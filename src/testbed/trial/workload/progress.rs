@@ -17,6 +17,9 @@ pub use self::account::Account;
 use self::account::Log;
 use super::{remainder::transaction_wait, stall::StallTimeout};
 
+/// How long the trial waits for the user's code to commit its last records. Kafka Connect's minute is the longest usual interval.
+const COMMITS_WITHIN: Duration = Duration::from_secs(62);
+
 /// What the workload needs to know about real clients, and the history does not show.
 #[allow(unused_variables)]
 pub trait RealClients: Send + Sync {
@@ -332,6 +335,20 @@ impl Progress {
                 let is_held = self.plan.code.contains_key(name) && self.user.has_records();
                 is_held.then(|| format!("{name} holds records"))
             })
+            .or_else(|| self.pending_commit(account, name, machines))
+    }
+
+    /// Describes a commit that a timer of the application may yet make. That of the user's code is not known, so it gets
+    /// [`COMMITS_WITHIN`].
+    fn pending_commit(&self, account: &Account, name: &str, machines: &Machines) -> Option<String> {
+        let group = &self.plan.groups[name];
+        let has_timer = match self.plan.code.contains_key(name) {
+            true => machines.world.now() < account.advance.last_change + COMMITS_WITHIN,
+            false => !group.is_program() && group.app.timed_commit().is_some(),
+        };
+        let mut live = group.members.iter().filter(|member| has_timer && machines.is_up(member));
+        let (_, partition) = live.find_map(|member| account.uncommitted_by(name, member, true))?;
+        Some(format!("{name} has not committed all of {partition}"))
     }
 
     /// Describes the first group that has not settled.

@@ -1,6 +1,6 @@
 //! Wraps a producer to record its calls and their outcomes. Used by producers and by members that produce.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
@@ -10,7 +10,7 @@ use retrial_client::{
     ProducerRecord, RecordMetadata, SendError,
 };
 use retrial_config::ProducerConfig;
-use retrial_env::{Address, BoxFuture, Env};
+use retrial_env::{Address, BoxFuture, Env, Lock};
 use retrial_history::{
     EventId, Outcome, PartitionOffset, ProgramEvent, RecordId, TransactionResult, key_text,
 };
@@ -32,7 +32,12 @@ struct Sent {
     partition: Option<TopicPartition>,
 }
 
+/// The last attempt at each record that is not acknowledged, by its number. It survives restarts.
+pub(super) type Outbox = Arc<Lock<BTreeMap<u64, u32>>>;
+
 pub(super) struct RecordedProducer {
+    /// Set if the program resends after a restart.
+    pub outbox: Option<Outbox>,
     /// The only reference, except during a call.
     producer: Arc<Producer>,
     recorder: ClientRecorder,
@@ -60,6 +65,7 @@ impl RecordedProducer {
         let transactional_id = config.transactional_id.as_deref().map(Into::into);
         let observer = Arc::new(recorder.clone());
         RecordedProducer {
+            outbox: None,
             producer: Arc::new(Producer::new(env, bootstrap, config, Some(observer))),
             recorder: recorder.clone(),
             pending: FuturesUnordered::new(),
@@ -94,6 +100,9 @@ impl RecordedProducer {
         cause: Option<EventId>,
         mut record: ProducerRecord,
     ) {
+        if let Some(outbox) = &self.outbox {
+            outbox.lock().insert(id.number, id.attempt);
+        }
         let key = record.key.as_deref().map(key_text);
         let sent =
             ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(&record.topic.0), key };
@@ -147,6 +156,9 @@ impl RecordedProducer {
         let Sent { id, invoked, mut partition } = sent;
         let (outcome, offset) = match result {
             Ok(metadata) => {
+                if let Some(outbox) = &self.outbox {
+                    outbox.lock().remove(&id.number);
+                }
                 partition = Some(metadata.partition);
                 (Outcome::Ok, metadata.offset)
             }

@@ -1,8 +1,10 @@
-//! Adapts the remedy of a cause to a real program.
+//! Adapts the remedy of a cause to the clients and the cluster of a trial.
 //!
-//! A remedy must not advise what the history shows that the program does already. If nothing of it is left, there is no
+//! A remedy must not advise what the history shows that they do already. If nothing of it is left, there is no
 //! advice. Nor is there any for a cause that is only what remains when no other fits.
 //! A library is blamed only for what the application cannot have caused.
+
+mod settings;
 
 use retrial_history::{ClientEvent, Event, Field, Output, ProducerSetup, ProgramEvent, RecordId};
 use retrial_invariants::{Advice, Violation, unassigned};
@@ -16,19 +18,32 @@ type Remedy = Option<&'static str>;
 
 const STOP_WORK: &str = "Stop work on a partition when it is revoked or lost.";
 
-/// Returns the advice for a violation of `of` that involves a real program.
-pub(crate) fn advice_for(case: &Case<'_>, of: &str, violation: &Violation) -> Advice {
+/// Returns the advice for a violation of `of`. `is_real` is true if it involves a real program.
+pub(crate) fn advice_for(
+    case: &Case<'_>,
+    of: &str,
+    violation: &Violation,
+    is_real: bool,
+) -> Advice {
     let usual = Advice::of(violation.cause);
     // Sequence numbers are on the wire, and only the library chooses them. What it returns to the application is not.
-    if matches!(usual.bug, Some(BugIn::Client | BugIn::Either))
+    if is_real
+        && matches!(usual.bug, Some(BugIn::Client | BugIn::Either))
         && violation.cause != Cause::FalseDuplicate
     {
         return Advice { bug: None, remedy: None };
     }
     let seen = Seen { case, of, violation };
-    let rules =
-        [Seen::of_work, Seen::of_members, Seen::of_sends, Seen::of_replication, Seen::of_keys];
-    Advice { remedy: rules.iter().fold(usual.remedy, |remedy, rule| rule(&seen, remedy)), ..usual }
+    let remedy = if is_real { usual.remedy } else { seen.of_simulated(usual.remedy) };
+    let rules = [
+        Seen::of_work,
+        Seen::of_members,
+        Seen::of_sends,
+        Seen::of_cluster,
+        Seen::of_replication,
+        Seen::of_keys,
+    ];
+    Advice { remedy: rules.iter().fold(remedy, |remedy, rule| rule(&seen, remedy)), ..usual }
 }
 
 /// What the history shows of the program behind a violation. Each rule returns `usual` for the causes of the others.
@@ -43,7 +58,7 @@ impl<'a> Seen<'_, 'a> {
         use Cause::*;
         let Seen { case, of, violation } = *self;
         match violation.cause {
-            CommittedBeforeProcessing if self.records().next().is_some() => Some(
+            CommittedBeforeProcessing if case.runs_programs(of) && self.records().next().is_some() => Some(
                 "Commit an offset only after the records that it causes are acknowledged, and turn off automatic commits that can run ahead.",
             ),
             CommittedBeforeProcessing if self.commits_after_work() => None,
@@ -168,12 +183,31 @@ impl<'a> Seen<'_, 'a> {
         let topic = setup.topics.get(&partition.topic.0);
         let required =
             topic.map_or(setup.min_insync_replicas, |it| it.min_insync_replicas) as usize;
-        let retry =
-            || (self.producer().is_some() && !self.has_retried()).then_some("Retry the send.");
-        match self.violation.cause {
+        let retry = || match self.producer() {
+            Some(_) if !self.has_retried() => Some("Retry the send."),
+            Some((name, _)) if !self.case.is_real(name) => self.outlast_outage(),
+            _ => None,
+        };
+        let cause = self.violation.cause;
+        match cause {
+            DamagedLog if replicas >= 3 => {
+                Some("Restore a damaged replica from the others before it can lead.")
+            }
+            // The leader has given up on the follower, so `replica.lag.time.max.ms` was not the problem.
+            NotReplicated if self.has_asked_to_shrink(partition) => retry(),
             TruncatedAfterElection | UnflushedPowerLoss | WipedDisk | LyingDisk => {
-                match (&*self.producer()?.1.acks == "all", replicas >= 3 && required >= 2) {
+                let Some((_, producer)) = self.producer() else { return usual };
+                match (&*producer.acks == "all", replicas >= 3 && required >= 2) {
+                    (true, true)
+                        if cause == UnflushedPowerLoss
+                            && !topic.is_some_and(|it| it.syncs_each_append) =>
+                    {
+                        Some("Keep the replicas from sharing their power, or set flush.messages=1.")
+                    }
+                    (true, true) if cause == LyingDisk => Some("Use disks that honour fsync."),
+                    (true, true) if cause == WipedDisk => Some("Replace one disk at a time."),
                     (true, true) => None,
+                    (true, false) if replicas >= 3 => Some("Set min.insync.replicas=2."),
                     (true, false) => {
                         Some("Give the topic three replicas and min.insync.replicas=2.")
                     }

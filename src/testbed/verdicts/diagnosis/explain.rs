@@ -22,11 +22,12 @@ pub fn explain<'a>(
     let name = Reference::parse(of).as_kind(Subject::Group).unwrap_or(of);
     let violations = violations::describe(&case, of, anomalies).into_iter().map(|violation| {
         let mut violation = with_root_cause(model, invariants, of, violation);
-        if !case.programs_in(name, &violation).is_empty() {
+        let is_real = !case.programs_in(name, &violation).is_empty();
+        if is_real {
             violation.context = context_of(&case, &lines, name, &violation);
             violation.timeline = timeline_of(&case, name, &violation);
-            violation.own_advice = Some(advice_for(&case, name, &violation));
         }
+        violation.own_advice = Some(advice_for(&case, name, &violation, is_real));
         violation
     });
     violations.collect()

@@ -27,7 +27,7 @@ const CASES: &str = "
     b1 compacts 3 without 0 2
     log 1 end=3
     = holds orders acked-records-survive
-    ! holds: 1 record checked without faults; 1 excluded (superseded-by-compaction); 1 excluded (tombstone-expired)
+    ! holds: 1 record checked without faults; 2 sent records not covered; 1 excluded (superseded-by-compaction); 1 excluded (tombstone-expired)
     * log 1 => log orders-0@ end=3
     = violated orders acked-records-survive
     A shorter retention counts from the step that requests it.
@@ -44,9 +44,9 @@ const CASES: &str = "
     billing/1 processes 2
     log 2 start=2
     = holds orders acked-records-survive
-    ! holds: 1 record checked without faults; 2 excluded (deleted-by-policy)
+    ! holds: 1 record checked without faults; 2 sent records not covered; 2 excluded (deleted-by-policy)
     = holds billing processed-at-least-once
-    ! holds: 1 record checked without faults; 2 excluded (deleted-before-start)
+    ! holds: 1 record checked without faults; 2 sent records not covered; 2 excluded (deleted-before-start)
     * b1 expires 2; billing/1 starts 2 reset-to-earliest => billing/1 starts 0 reset-to-earliest; b1 expires 2
     = violated billing processed-at-least-once
 
@@ -65,7 +65,7 @@ const CASES: &str = "
     shop is-acked -1=shop#7
     log 0
     = unknown shop acked-records-survive
-    ! unknown: nothing is left to check: 1 excluded (acks-zero)
+    ! unknown: nothing is left to check: 1 excluded (acks-zero). Set acks=all, so that a broker acknowledges each record
 
     # an aborted record
     shop initialises till
@@ -77,7 +77,7 @@ const CASES: &str = "
     b1 holds orders-0 3 7@0 7@1:abort
     log 0 2
     = holds billing processed-at-least-once
-    ! holds: 1 record checked without faults; 1 excluded (uncommitted-transaction)
+    ! holds: 1 record checked without faults; 1 sent record not covered; 1 excluded (uncommitted-transaction)
     * shop ends abort => shop ends commit
     = violated billing processed-at-least-once
 
@@ -87,7 +87,7 @@ const CASES: &str = "
     shop acks 1
     log 0
     = holds orders acked-records-survive
-    ! holds: 1 record checked without faults; 1 excluded (after-read-back)
+    ! holds: 1 record checked without faults; 1 sent record not covered; 1 excluded (after-read-back)
     * trial checks; shop acks 1 => shop acks 1; trial checks
     = violated orders acked-records-survive
 
@@ -99,7 +99,7 @@ const CASES: &str = "
     log 0
     = unflushed-power-loss billing processed-at-least-once processed-exactly-once effect-at-least-once 0@1
     = holds billing surviving-records-processed
-    ! holds: 1 record checked without faults; 1 fault missed the work; 1 excluded (lost-by-kafka)
+    ! holds: 1 record checked without faults; 1 fault missed the work; 1 sent record not covered; 1 excluded (lost-by-kafka)
     * billing/1 processes 0 => billing/1 processes 0..1
     = holds billing processed-exactly-once
     * billing/1 processes 0 =>
@@ -127,7 +127,7 @@ const CASES: &str = "
     billing/1 processes 1..2
     log 0..2
     = holds billing processed-at-least-once
-    ! holds: 2 records checked without faults; 1 excluded (outside-assignment)
+    ! holds: 2 records checked without faults; 1 sent record not covered; 1 excluded (outside-assignment)
     * billing/1 starts 1 => billing/1 starts 0
     = violated billing processed-at-least-once
 
@@ -139,7 +139,7 @@ const CASES: &str = "
     billing/1 processes orders-1@0
     log 0 orders-1@0
     = holds billing effect-exactly-once
-    ! holds: 1 record checked without faults; 1 excluded (copy-in-retry-topic)
+    ! holds: 1 record checked without faults; 1 sent record not covered; 1 excluded (copy-in-retry-topic)
     * billing/1 forwards 0 billing/1#0 =>
     = violated billing effect-exactly-once
 
@@ -219,7 +219,7 @@ const CASES: &str = "
     shop crashes
     log 0
     = holds shop writes-accepted
-    ! holds: 1 send checked under 1 client crash; 1 excluded (aborted-by-program); 1 excluded (append-unconfirmed)
+    ! holds: 1 record checked under 1 client crash; 2 sent records not covered; 1 excluded (aborted-by-program); 1 excluded (append-unconfirmed)
     * b1 appends 1 shop#2 =>
     = violated shop writes-accepted
     * TransactionAbortedException => TimeoutException

@@ -186,14 +186,14 @@ const ORDER: &str = "
     shop gives-up-on shop#0
     shop is-acked 0=shop#1
     log 0=shop#1
-    = holds orders partition-order
+    = unknown orders partition-order
 
     # a record sent after a later one is not a gap
     shop sends shop#1
     shop is-acked 0=shop#1
     shop doubts shop#0
     log 0=shop#1
-    = holds orders partition-order
+    = unknown orders partition-order
 
     # a gap is where the record would have gone and did not
     shop sends shop#0 shop#1
@@ -205,10 +205,10 @@ const ORDER: &str = "
     = holds orders partition-order
     * gives-up-on shop#0 => gives-up-on orders-1@shop#0
     * log => log orders-1@
-    = holds orders partition-order
+    = unknown orders partition-order
     * gives-up-on shop#0 => gives-up-on ?@shop#0
     * log => log orders-1@
-    = holds orders partition-order
+    = unknown orders partition-order
     It is no gap if the record was deleted since, or if the later one never was in the log.
     * log 0=till#0 1=shop#1 => b1 appends 0 shop#0; log 1=shop#1 start=1
     = holds orders partition-order

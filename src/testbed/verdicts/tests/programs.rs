@@ -330,9 +330,11 @@ const UNKNOWN: &str = "
     shop acks 0
     log 0
     = holds shop writes-accepted
-    ! holds: 1 send checked without faults; 1 fault missed the work; records that the client library drops before sending them cannot be observed
+    ! holds: 1 record checked without faults; 1 fault missed the work; records that the client library drops before sending them cannot be observed
     * log 0 => shop is-unsure drops; log 0
     = unknown shop writes-accepted
+    * shop acks 0 => shop acks 0..1
+    * log 0 => shop is-unsure drops; log 0..1
     = holds shop partition-order
 
     # a kill can hide printed lines

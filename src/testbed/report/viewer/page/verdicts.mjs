@@ -60,6 +60,7 @@ export const Verdicts = ({ run, event, go }) => {
         (one, index) => html`<${Result} key=${index} earlier=${prominent.slice(0, index)} ...${{ one, event, go }} />`,
       )}
       ${run.result.unfired.map((what) => html`<li class="bad" key=${what}><b>✗ ${t("never fired:")}</b> ${what}</li>`)}
+      ${run.result.problems.map((what) => html`<li class="bad" key=${what}><b>✗ ${what}</b></li>`)}
     </ul>
     ${rest.length > 0 &&
     html`<details>

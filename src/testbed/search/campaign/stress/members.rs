@@ -67,7 +67,7 @@ fn busy_pipeline(plan: &mut Plan, members: u32, rng: &mut TestRng) -> FaultSched
         .retain(|claim| !matches!(claim, Expectation::Guarantee { of, .. } if of == SINK));
     let producer = &mut plan.producers[PRODUCER];
     producer.records = 80;
-    producer.every = up_to(2 * LOAD_MS / producer.records);
+    producer.every = Some(up_to(2 * LOAD_MS / producer.records));
     let group = &mut plan.groups[PIPELINE];
     group.members = (1..=members).map(|member| format!("{PIPELINE}/{member}")).collect();
     group.app.process = up_to(rng.random_range(0..=150));
@@ -163,7 +163,7 @@ pub(super) fn queue(plan: &mut Plan, rng: &mut TestRng) {
     plan.cluster.controllers = Controllers::Dedicated(1);
     plan.producers.truncate(1);
     plan.producers[0].records = 150;
-    plan.producers[0].every = up_to(100);
+    plan.producers[0].every = Some(up_to(100));
     if rng.random_bool(0.3) {
         plan.producers.clear();
         add_transactional(plan, "shop", "shop", &[2, 4], rng);

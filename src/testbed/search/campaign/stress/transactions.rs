@@ -101,7 +101,7 @@ fn delete_in_transaction(plan: &mut Plan, rng: &mut TestRng) {
     plan.cluster.config.extend(config(&[("auto.create.topics.enable", "false")]));
     let settings = config(&[("transactional.id", "till"), ("delivery.timeout.ms", "3000")]);
     let mut till = writer(deleted.clone(), 2, 0, settings);
-    till.every = SpanRange { min: Span::from_millis(1_000), ..up_to(1_500) };
+    till.every = Some(SpanRange { min: Span::from_millis(1_000), ..up_to(1_500) });
     till.start = Start::At(Span::from_millis(rng.random_range(0..LOAD_MS / 2)));
     till.app.records_per_transaction = 2;
     plan.producers.insert("till".into(), till);

@@ -46,7 +46,7 @@ pub(super) async fn run(app: Arc<ConsumerApp>, env: &Env, topics: &[String]) -> 
         for step in &app.app.steps {
             match run.step(*step).await {
                 Next::Step => {}
-                Next::PollAgain | Next::Abort => continue 'round,
+                Next::PollAgain | Next::Idle | Next::Abort => continue 'round,
                 Next::End(exit) => return exit,
                 Next::Close => {
                     exit = Exit::Failed;

@@ -52,7 +52,7 @@ impl Run {
                 self.send_one(&order, number, order.with.filter(|_| index == order.records / 2))
                     .await?;
                 self.after_send().await?;
-                let pause = sample(&order.every.unwrap_or(self.app.plan.every), &mut self.rng);
+                let pause = sample(&order.every.unwrap_or(self.app.plan.interval()), &mut self.rng);
                 self.wait_until(self.env.clock.now() + pause).await?;
             }
         }
@@ -75,7 +75,7 @@ impl Run {
                 self.send_one(order, number, None).await?;
                 self.after_send().await?;
             }
-            due = due + sample(&order.every.unwrap_or(self.app.plan.every), &mut self.rng);
+            due = due + sample(&order.every.unwrap_or(self.app.plan.interval()), &mut self.rng);
         }
         Ok(())
     }

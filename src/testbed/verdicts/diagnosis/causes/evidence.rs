@@ -71,6 +71,9 @@ pub(crate) fn describe_event(case: &Case<'_>, event: &Event) -> String {
         EventKind::Partition { partition, change: PartitionChange::Created { .. } } => {
             format!("{partition} was created")
         }
+        EventKind::Cluster(ClusterEvent::BrokerRegistered { broker, .. }) => {
+            format!("{broker} started again")
+        }
         EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => {
             format!("topic {topic} was deleted")
         }

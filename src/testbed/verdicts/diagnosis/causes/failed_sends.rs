@@ -15,6 +15,7 @@ use rustc_hash::FxHashMap as HashMap;
 use super::delays::{self, FailedSend, Retry};
 use super::evidence::{describe_end, evidence_of, is_affected_by};
 use super::lost::loss_of_identity;
+use super::quorum::lost_quorum;
 use super::transactions::why_outdated;
 use crate::diagnosis::case::Case;
 
@@ -86,7 +87,8 @@ pub(crate) fn why_send_failed(case: &Case<'_>, record: &FailedSend<'_>) -> Reaso
             Some((Cause::TopicDeleted, Evidence::new(deleted, "its topic was deleted")))
         }
         (Some(Cause::NoLeader), None) => {
-            record.delay(case).or_else(|| record.lost_connection(case))
+            let delay = record.without_quorum(case).or_else(|| record.delay(case));
+            delay.or_else(|| record.lost_connection(case))
         }
         (None | Some(Cause::Fenced), _) => {
             why_outdated(case, node, then).or_else(|| loss_of_identity(case, node, then))
@@ -127,6 +129,17 @@ impl FailedSend<'_> {
         }
         let producer = case.history.setup.producers.get(&*self.event.node)?;
         Some(TopicPartition::new(&*producer.topic, 0))
+    }
+
+    /// Returns the loss of the controller quorum, if the send waited for a leader or a follower that only the controllers could have
+    /// replaced. The quorum may have returned too late, so the middle of the wait counts as well as its end.
+    fn without_quorum(&self, case: &Case<'_>) -> Option<(Cause, Evidence)> {
+        let place = self.out_of_reach(case)?;
+        let middle = case.history.event(self.sent).at.midpoint(self.event.at);
+        let mut moments = [case.event_at(middle)?.id, self.event.id].into_iter();
+        let is_linked = link_fault(case, &self.event.node, self.sent, self.event.id).is_none();
+        let lost = moments.find_map(|at| lost_quorum(case, &place, at)).filter(|_| is_linked)?;
+        Some((Cause::NoQuorum, lost))
     }
 
     /// Returns what delayed the record: a missing marker, or a leader whose disk failed. If the leader was available,

@@ -152,6 +152,9 @@ pub(super) fn loss_of_commit<'a>(
             deleted,
         ));
     }
+    if let Some(restart) = case.last_move_of(group, then) {
+        return Some((Cause::OffsetsTopicGrown, case.history.event(restart)));
+    }
     let kept = record_of_commit(case, coordinator, accepted);
     let loss = kept.map(|(partition, at)| why_lost(case, partition, at, accepted));
     match loss {

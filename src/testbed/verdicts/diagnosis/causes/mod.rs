@@ -25,6 +25,7 @@ mod lost;
 mod members;
 mod order;
 mod programs;
+mod quorum;
 mod repeated;
 mod shares;
 mod stalled;

@@ -186,7 +186,7 @@ fn undone_commit<'a>(
         Some(ClientEvent::PositionSet { why: PositionReason::ResetToEarliest, .. })
     );
     // The committed offset had expired, or its record was deleted.
-    if is_reset && last.upto > Offset(0) {
+    if is_reset && last.upto > Offset(0) && case.last_move_of(group, began.id).is_none() {
         return Some((Cause::ResetToEarliest, began));
     }
     let lost = loss_of_commit(case, group, partition, last.event, began.id);

@@ -53,7 +53,7 @@ pub(crate) fn why_unprocessed<'a>(
     if let Some(deleted) =
         required.deleted().filter(|event| earlier.is_none_or(|other| *event < other))
     {
-        let cause = Some(Cause::DeletedBeforeRead);
+        let cause = Some(why_deleted(case, required));
         return (Missed { cause, passed: Some(deleted), by: None, ..missed }, None);
     }
     if let Some(reset) = reset {
@@ -80,6 +80,14 @@ pub(crate) fn why_unprocessed<'a>(
     };
     let cause = dropped.map(|(cause, _)| cause);
     (Missed { cause, ..missed }, dropped.and_then(|(_, event)| event))
+}
+
+/// A group is too slow only if the record was kept for as long as it should have been.
+fn why_deleted(case: &Case<'_>, required: Required<'_>) -> Cause {
+    match case.early_deletion(required.acked) {
+        Some(_) => Cause::DeletedEarly,
+        None => Cause::DeletedBeforeRead,
+    }
 }
 
 /// Returns how Kafka lost a record, unless a member had received it before and a commit has passed it.
@@ -205,7 +213,7 @@ pub(crate) fn why_started_past(
 ) -> Cause {
     let (event, start, why) = position;
     if required.deleted().is_some_and(|deleted| deleted < event.id) {
-        return Cause::DeletedBeforeRead;
+        return why_deleted(case, required);
     }
     if why == PositionReason::ResetToLatest {
         return Cause::ResetToLatest;
@@ -291,11 +299,20 @@ fn why_dropped(
         let continued = [&activity.polls, &activity.begun].into_iter().any(|events| {
             first_after(events, failure).is_some_and(|id| id < passed.unwrap_or(END))
         });
-        let closed = commit.is_some_and(|commit| commit.closing) && !continued;
+        let closed = commit.is_some_and(|commit| is_on_close(case, commit)) && !continued;
         let cause = if closed { Cause::ClosedAfterError } else { Cause::SkippedAfterError };
         return Some((cause, Some(failure)));
     }
     passed.map(|_| (Cause::CommittedBeforeProcessing, None))
+}
+
+/// True if close() made the commit, or the application did as its last act before close().
+fn is_on_close(case: &Case<'_>, commit: &Commit<'_>) -> bool {
+    use ProgramEvent::{ConsumerClosed, Polled, Processing};
+    let later = case.events_on(commit.member, commit.event..).take_while(|it| !it.kind.is_stop());
+    let mut acts = later.filter_map(|event| event.kind.program());
+    let next = acts.find(|act| matches!(act, ConsumerClosed | Polled { .. } | Processing { .. }));
+    commit.closing || next == Some(&ConsumerClosed)
 }
 
 /// True if a failure is that of a call which its program has repeated with success before `end`.

@@ -7,7 +7,7 @@ use retrial_history::{ClientEvent, EventId, EventKind, GroupChange, LogChange, P
 use retrial_invariants::{Evidence, GroupedViolations, Reason, Violation, at, ranges};
 use retrial_model::{Acked, Commit};
 use retrial_plan::Cause;
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use crate::diagnosis::case::Case;
 use crate::diagnosis::causes::{
@@ -161,7 +161,27 @@ pub(super) fn unprocessed<'a>(
         }
         _ => violation,
     });
-    named.map(|violation| or_lost_from_store(case, group, violation)).collect()
+    let stalled = all.iter().filter(|it| it.is_stalled).map(|it| it.record.stored.place());
+    let stalled: SortedSet<_> = stalled.collect();
+    named
+        .map(|violation| with_stalled(case, group, violation, &stalled))
+        .map(|violation| or_lost_from_store(case, group, violation))
+        .collect()
+}
+
+/// Marks the records that still wait in the log. For a real program, `retrial check` words that itself.
+fn with_stalled(
+    case: &Case<'_>,
+    group: &str,
+    mut violation: Violation,
+    stalled: &SortedSet<(&TopicPartition, Offset)>,
+) -> Violation {
+    violation.stalled.clone_from(&violation.records);
+    violation.stalled.retain(|record| stalled.contains(&(&record.partition, record.offset)));
+    if violation.stalled == violation.records && !case.runs_programs(group) {
+        violation.what = format!("{}: that work is stalled in the log", violation.what).into();
+    }
+    violation
 }
 
 /// Corrects the cause of a loss in a program that commits once it has stored a record. Such a commit is not too early.

@@ -17,6 +17,7 @@ pub(crate) fn describe<'a>(
     for anomalies in all {
         match anomalies {
             Anomalies::SendFailed(all) => writes::failed(case, of, all, &mut rejected),
+            Anomalies::NeverAppended(all) => writes::never_appended(case, all, &mut rejected),
             Anomalies::NeverSent(all) => writes::never_sent(all, &mut rejected),
             Anomalies::AbortedUnrequested(all) => writes::aborted(case, of, all, &mut rejected),
             _ => violations.extend(of_one_kind(case, of, anomalies)),
@@ -81,7 +82,9 @@ fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -
         Hanging(all) => transactions::hanging(case, all),
         StuckStableOffset(all) => all.iter().map(|it| transactions::stuck(case, it)).collect(),
         Cycle(all) => all.iter().map(transactions::cycle).collect(),
-        SendFailed(_) | NeverSent(_) | AbortedUnrequested(_) => unreachable!("`describe` has them"),
+        SendFailed(_) | NeverAppended(_) | NeverSent(_) | AbortedUnrequested(_) => {
+            unreachable!("`describe` has them")
+        }
         LockedTwice(_) | Redelivered(_) => unreachable!("only share groups have locks"),
     }
 }

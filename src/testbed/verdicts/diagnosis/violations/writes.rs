@@ -1,7 +1,7 @@
 //! Describes records that Kafka did not accept. One chain of events explains all with the same cause.
 
-use retrial_guarantees::{AbortedUnrequested, NeverSent, NotStarted, SendFailed};
-use retrial_invariants::{GroupedViolations, Violation};
+use retrial_guarantees::{AbortedUnrequested, NeverAppended, NeverSent, NotStarted, SendFailed};
+use retrial_invariants::{Evidence, GroupedViolations, Violation};
 use retrial_plan::Cause;
 use rustc_hash::FxHashMap as HashMap;
 
@@ -32,6 +32,23 @@ pub(super) fn failed(
             .because(failed_send.sent, format!("{record} was sent"))
             .with(obstacle)
             .because(failed_send.event.id, format!("{producer} abandoned the send with {error}"))
+        });
+    }
+}
+
+pub(super) fn never_appended(
+    case: &Case<'_>,
+    all: &[NeverAppended<'_>],
+    grouped: &mut GroupedViolations<Cause>,
+) {
+    for &NeverAppended { record, event } in all {
+        grouped.add(Cause::AcksZero, None, || {
+            let sent = case.sent(record).map(|it| Evidence::new(it, format!("{record} was sent")));
+            let says = format!("{} took it for written, without a response", event.node);
+            let what = format!("{record} was sent with acks=0, and no log has had it");
+            Violation::new("rejected-write", what, Cause::AcksZero)
+                .with(sent)
+                .because(event.id, says)
         });
     }
 }
