@@ -7,9 +7,11 @@
 
 use retrial_allocator as _;
 
+mod advice;
 mod campaigns;
 mod causes;
 mod coverage;
+mod default_faults;
 mod delivery;
 mod digests;
 mod hunt;

@@ -1,8 +1,12 @@
-//! Tests the first three laws of `docs/concepts/verdicts.md` on generated trials.
+//! Tests the laws of `docs/concepts/verdicts.md` on generated trials: here the first three, and in `runs` and `front_ends` the last five.
 //!
 //! `RETRIAL_SEEDS=1000..2000 cargo test --test sims laws -- --nocapture` tries other seeds, and prints what it compared.
 
+#[cfg(feature = "cli")]
+mod front_ends;
+mod pipelines;
 mod plans;
+mod runs;
 mod second_opinion;
 
 use std::collections::BTreeMap;

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-const KINDS: &str = "sent send-ended transaction-begun transaction-ended polled processing processed \
+const KINDS: &str = "sent send-ended transaction-begun transaction-ended polled processing processed effect \
     processing-failed joined position-set offsets-committed appended replicated start-moved created topic-deleted log log-history";
 
-/// The events about one topic, its producers and its only group.
+/// The events about one topic, its producers and its only group. Without a topic's name, those of all topics.
 pub struct Trace(Vec<Value>);
 
 fn text(value: &Value) -> &str {
@@ -100,6 +100,28 @@ impl Trace {
             }
         }
         late
+    }
+
+    /// Follows each effect of a group back to the record with which its work began. Returns those with several effects, each with
+    /// the records from which the group has applied it.
+    pub fn orders_applied_twice(&self, group: &str) -> BTreeMap<&str, BTreeSet<&str>> {
+        let sends: BTreeMap<_, _> =
+            self.all("sent").map(|send| (text(&send["record"]), &send["cause"])).collect();
+        let inputs: BTreeMap<_, _> = self
+            .all("processing")
+            .map(|work| (number(&work["e"]), text(&work["record"])))
+            .collect();
+        let mut applied: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for effect in self.all("effect").filter(|effect| effect["group"] == group) {
+            let mut origin = text(&effect["record"]);
+            while let Some(input) = sends[origin].as_i64().and_then(|cause| inputs.get(&cause)) {
+                origin = input;
+            }
+            let order = origin.split('.').next().unwrap();
+            applied.entry(order).or_default().push(text(&effect["record"]));
+        }
+        let twice = applied.into_iter().filter(|(_, records)| records.len() > 1);
+        twice.map(|(order, records)| (order, records.into_iter().collect())).collect()
     }
 
     /// Replays each broker's log without ever deleting. Returns the records that were appended after a copy of themselves, and
