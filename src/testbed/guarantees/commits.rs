@@ -127,12 +127,12 @@ impl<'a> Commits<'a> {
             Fate::Deleted(event) => Some((event, Exemption::DeletedByPolicy)),
             fate => fate.loss().map(|event| (event, Exemption::LostByKafka)),
         };
-        // A diverged replica can bring back a record later, whose offset another had at the time of the commit.
+        // A diverged replica can bring back a record whose offset another has had. Only a commit after that passes it.
+        let last = self.advancing.last().map_or(commit.event, |last| last.event);
         let logs = model.stored.logs(record.partition).iter();
         let rivals = logs.flat_map(|log| log.between(record.offset, record.offset + 1));
         let replaced = rivals.filter(|rival| {
-            rival.replaces == Some(record.since)
-                && rival.fate.loss().is_none_or(|lost| lost > commit.event)
+            rival.replaces == Some(record.since) && rival.fate.loss().is_none_or(|lost| lost > last)
         });
         let replaced = replaced.map(|rival| (rival.since, Exemption::LostByKafka));
         let (event, exemption) = cleaning.into_iter().chain(removal).chain(replaced).min()?;
