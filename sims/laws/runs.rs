@@ -154,7 +154,11 @@ fn cases(seed: u64) -> Vec<Case> {
     let mut cases = [durations, restarts, stalls, checked, identity].map(|law| law(&seen)).concat();
     // No generated plan has a defect of its own, but a client that gives up may not have committed anything by then.
     let problems = items(&seen.result()["problems"]).iter().map(text);
-    let alarms = Vec::from_iter(problems.filter(|problem| !problem.starts_with("mailer never")));
+    let problems = problems.filter(|problem| !problem.starts_with("mailer never"));
+    // And a producer that crashes may lose so much that the poison record is really missing.
+    let invoices = seen.all("log").filter(|log| log["partition"] == "invoices-0");
+    let has_poison = invoices.flat_map(|log| items(&log["records"])).any(|it| it["offset"] == 1);
+    let alarms = Vec::from_iter(problems.filter(|it| has_poison || !it.contains("poison record")));
     let is_clean = seen.result()["end"] == "finished" && alarms.is_empty();
     cases.push(case("takes effect", "none", is_clean, || seen.result().to_string()));
     if seed.is_multiple_of(2) {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Action, ConfigMap, ElectionType, Expectation, Irregularity, Links, NodeRef, Plan, Span,
-    SpanRange, SpanShape, Step, Trigger, replicas_of_topics,
+    SpanRange, SpanShape, Start, Step, Trigger, replicas_of_topics,
 };
 use crate::named;
 
@@ -90,7 +90,8 @@ impl ChaosPlan {
     /// True if the producer must not lose records.
     pub fn protects(&self, producer: &str, plan: &Plan) -> bool {
         (self.spares_producers && !plan.runs_program(producer))
-            || (plan.simulates_producer(producer) && self.counts_on_input(plan))
+            || (plan.simulates_producer(producer)
+                && (self.counts_on_input(plan) || waits_for_input(plan)))
     }
 
     /// A guarantee leaves out what was never acknowledged, but any other expectation would miss it.
@@ -125,6 +126,22 @@ impl ChaosPlan {
         });
         nodes
     }
+}
+
+/// True if a poison record, a step or a start needs a certain record, or a certain number of events.
+fn waits_for_input(plan: &Plan) -> bool {
+    let groups = plan.groups.values().map(|it| (&it.app, &it.start));
+    let mut consumers = groups.chain(plan.readers.values().map(|it| (&it.app, &it.start)));
+    let counts = |step: &Step| {
+        matches!(
+            step.trigger,
+            Trigger::When { count: 2.., .. } | Trigger::When { record: Some(_), .. }
+        )
+    };
+    plan.steps.iter().any(counts)
+        || consumers.any(|(app, start)| {
+            !app.fails_on.is_empty() || matches!(start, Start::When { count: 2.., .. })
+        })
 }
 
 /// A kind of fault that `[chaos]`, `retrial check` and the campaigns inject.

@@ -83,6 +83,8 @@ fn aims_at<'w>(
         return Vec::new();
     };
     let targets = chaos.targets(fault, plan);
+    // A moment later, the request that the fault should stop may be on its way.
+    let moments = moments.filter(|it| it.is_exact() || !CUT_OFF.contains(&fault));
     let mut moments: Vec<_> = moments.filter(|it| targets.contains(&it.machine)).collect();
     moments.sort_by_key(|moment| &moment.of);
     let by_subject = moments.chunk_by(|one, next| one.of == next.of);

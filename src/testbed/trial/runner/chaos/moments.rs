@@ -28,11 +28,16 @@ pub(super) struct Moment {
 impl Moment {
     /// Returns the trigger that fires at it.
     pub(super) fn trigger(&self, plan: &Plan) -> Trigger {
-        if self.count == 0 {
+        if !self.is_exact() {
             return Trigger::At(Span(self.at));
         }
         let of = Some(plan.reference(&self.of, self.kinds));
         Trigger::When { event: self.event, of, record: None, count: self.count, after: None }
+    }
+
+    /// True if an event marks it, so that a fault comes before anything else happens.
+    pub(super) fn is_exact(&self) -> bool {
+        self.count > 0
     }
 
     /// True if it is a moment of a partition's leader, and not of a client.
