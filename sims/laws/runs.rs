@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::pipelines::{self, Defect};
 use super::second_opinion::Trace;
 
-/// Each seed has two trials: as generated, and either with a later end or with a defect.
+/// Each seed has two trials: as generated, and either with a later end or with a defect. Some have a third, with an endless pause.
 const SEEDS: RangeInclusive<u64> = 0..=79;
 
 #[test]
@@ -161,6 +161,13 @@ fn cases(seed: u64) -> Vec<Case> {
     let alarms = Vec::from_iter(problems.filter(|it| has_poison || !it.contains("poison record")));
     let is_clean = seen.result()["end"] == "finished" && alarms.is_empty();
     cases.push(case("takes effect", "none", is_clean, || seen.result().to_string()));
+    if seed.is_multiple_of(8) {
+        // Only the heal ends this pause, so the member learns in the drain that it has lost its partitions.
+        let pause =
+            "[[step]]\nwhen = 'processed'\nof = 'billing/1'\ndo = 'pause'\nnode = 'billing/1'\n";
+        let end = format!("run.end={}ms", pipelines::LAST_STEP + 100);
+        cases.extend(restarts(&Seen::run(&(scenario.clone() + pause), &[end], seed)));
+    }
     if seed.is_multiple_of(2) {
         // One end comes while most faults last, and the other when all have long been over.
         let end = if seed.is_multiple_of(4) { pipelines::LAST_STEP + 100 } else { 30_000 };
