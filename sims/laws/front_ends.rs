@@ -63,7 +63,7 @@ fn assert_one_result(scenario: &str, failure: Option<&str>) {
 
 #[test]
 fn a_plan_without_a_defect_passes_everywhere() {
-    for seed in retrial::seeds(0..2) {
+    for seed in retrial::seeds(0..2).take(2) {
         assert_one_result(&(sound_plan(seed) + MET), None);
     }
 }

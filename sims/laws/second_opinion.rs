@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-const KINDS: &str = "sent send-ended transaction-begun transaction-ended polled processing processed effect \
+const KINDS: &str = "truncated recovered sent send-ended transaction-begun transaction-ended polled processing processed effect \
     processing-failed joined position-set offsets-committed appended replicated start-moved created topic-deleted log log-history";
 
 /// The events about one topic, its producers and its only group. Without a topic's name, those of all topics.
@@ -89,7 +89,15 @@ impl Trace {
                 continue;
             };
             let is_same = |event: &&Value| event["record"] == work["record"];
+            // After a truncation or a recovery, the offsets of two records may be from different versions of the log.
+            let is_reused =
+                [("truncated", "to"), ("recovered", "end")].iter().any(|(kind, end)| {
+                    let mut cuts =
+                        self.all(kind).filter(|cut| cut["partition"] == work["partition"]);
+                    cuts.any(|cut| number(&cut[end]) <= number(&work["offset"]))
+                });
             if self.all("processing").filter(is_same).count() == 1
+                && !is_reused
                 && seen.insert(text(&work["record"]))
             {
                 let key = text(&self.all("sent").find(is_same).unwrap()["key"]);
