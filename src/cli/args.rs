@@ -33,7 +33,7 @@ pub(super) struct Args {
     #[arg(long, global = true)]
     pub unconfined: bool,
 
-    /// Set a variable of the program after `--`, or one that a scenario refers to. A bare NAME takes your own value
+    /// Set a variable that the scenario refers to, or else one of all its programs. A bare NAME takes your own value
     #[arg(long, global = true, value_name = "NAME[=VALUE]", value_parser = variable)]
     pub env: Vec<(String, Option<String>)>,
 }
@@ -121,6 +121,22 @@ const RESULTS: &str = "Results";
 const DISCOVERY: [&str; 9] =
     ["records", "schema", "request", "respond", "env_file", "setup", "migrations", "topic", "line"];
 
+/// The options that concern only the search and its results, or that a saved file would lack.
+const NOT_FOR_WRITE: [&str; 12] = [
+    "json",
+    "verbose",
+    "out",
+    "overrides",
+    "variant",
+    "budget",
+    "time",
+    "only",
+    "skip",
+    "pairs",
+    "fail_fast",
+    "shard",
+];
+
 #[derive(clap::Args, Debug)]
 #[command(group = ArgGroup::new("programs").args(["program", "compose", "service"]).multiple(true))]
 #[command(group = ArgGroup::new("discovery").args(DISCOVERY).multiple(true).requires("programs"))]
@@ -133,7 +149,7 @@ pub(super) struct Check {
     #[arg(last = true, value_name = "PROGRAM")]
     pub program: Vec<String>,
 
-    /// A file of sample records, as `kcat -C -J` prints them, or one value: '{"id": "order-1"}'. Ids are varied, unless {i} or {uuid} stands for them
+    /// A file of sample values, or of records as `kcat -C -J` prints them, or one value: '{"id": "order-1"}'. Ids are varied, unless {i} or {uuid} stands for them
     #[arg(long, value_name = "FILE|VALUE", help_heading = INPUT)]
     pub records: Vec<String>,
 
@@ -161,9 +177,9 @@ pub(super) struct Check {
     #[arg(long, value_name = "PATH", help_heading = SURROUNDINGS)]
     pub migrations: Vec<String>,
 
-    /// Take environment variables and init scripts from this Compose file, or from `none` [default: the project's]
+    /// Take environment variables and init scripts from this Compose file, or from `none`. Repeat it for override files [default: the project's]
     #[arg(long, value_name = "FILE", help_heading = SURROUNDINGS)]
-    pub compose: Option<PathBuf>,
+    pub compose: Vec<PathBuf>,
 
     /// The program's service in that file [default: the one that is built from the current directory]. Without PROGRAM, each of the services to check together [default: all that --compose builds]
     #[arg(long, value_name = "NAME[=COMMAND]", help_heading = SURROUNDINGS)]
@@ -182,11 +198,11 @@ pub(super) struct Check {
     pub line: Option<String>,
 
     /// Check nothing, and write what was discovered to this scenario file, with a proposed contract. Without a program, update the contract in that file
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "out", "overrides", "variant", "budget"], help_heading = REQUIREMENTS)]
+    #[arg(long, value_name = "FILE", conflicts_with_all = NOT_FOR_WRITE, help_heading = REQUIREMENTS)]
     pub write: Option<PathBuf>,
 
     /// Use this variant of the file
-    #[arg(long, value_name = "ID", conflicts_with = "program")]
+    #[arg(long, value_name = "ID", conflicts_with = "programs")]
     pub variant: Option<String>,
 
     /// Override a value in the scenario, as in groups.billing.members=1
@@ -280,7 +296,7 @@ pub(super) struct Reports {
 impl Check {
     /// True if it names programs, and no scenario.
     pub fn discovers(&self) -> bool {
-        !self.program.is_empty() || !self.service.is_empty() || self.compose.is_some()
+        !self.program.is_empty() || !self.service.is_empty() || !self.compose.is_empty()
     }
 
     /// Returns the scenario file that it reads.
@@ -450,7 +466,7 @@ pub(super) struct Hunt {
     pub out: Option<PathBuf>,
 
     /// Run nothing, and summarise the journals of all shards
-    #[arg(long, value_name = "JOURNAL", num_args = 1.., conflicts_with_all = ["targets", "seeds", "out"])]
+    #[arg(long, value_name = "JOURNAL", num_args = 1.., conflicts_with_all = ["targets", "seeds", "out", "time", "keep_going", "overrides", "variant", "kafka", "variations", "shard", "no_shrink", "jobs"])]
     pub merge: Vec<PathBuf>,
 
     /// List every coverage point that was hit, with its count in each campaign

@@ -19,7 +19,7 @@ use retrial_harness::report::{
 use retrial_plan::{Plan, TextTemplate};
 use retrial_report::viewer::check_page;
 use retrial_report::{Tone, fit, quoted};
-use retrial_scenario::{Acceptance, Scenario, to_toml};
+use retrial_scenario::{Acceptance, MAX_SAMPLE_FILE_BYTES, Scenario, decode, read_bytes, to_toml};
 use tokio::signal::unix::SignalKind;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -280,8 +280,9 @@ fn samples(
     tombstones: &mut Vec<String>,
 ) -> anyhow::Result<Vec<Sample>> {
     let read = |file: &Path| {
-        String::from_utf8(scenarios::read(file, MAX_FILE_BYTES)?).with_context(|| {
-            format!("{} is not UTF-8. Write binary records as JSON (`kcat -s value=avro`), and pass --schema", file.display())
+        let bytes = read_bytes(file, MAX_SAMPLE_FILE_BYTES).map_err(anyhow::Error::msg)?;
+        decode(file, &bytes).map_err(|error| {
+            anyhow!("{error}\n  = help: write binary records as JSON (`kcat -s value=avro`), and pass --schema")
         })
     };
     let mut all: Vec<_> = args.request.iter().map(|it| it.sample(headers)).collect();
@@ -293,9 +294,7 @@ fn samples(
             _ if !given.contains('{') => bail!(
                 "--records {given} is not a file, a JSON object, or a text with {{i}} or {{uuid}}"
             ),
-            Ok(record) if record["topic"].is_string() && record.get("payload").is_some() => {
-                ("--records", record.to_string())
-            }
+            _ if Sample::is_record(given) => ("--records", given.clone()),
             Err(error) if given.starts_with('{') && !TextTemplate(given.clone()).is_varied() => {
                 bail!("--records is not JSON: {error}")
             }

@@ -51,9 +51,9 @@ impl Consent {
         if plan.has_programs() {
             let mut variables = Variables::new(&self.given.values);
             variables.resolve(Arc::make_mut(plan)).map_err(anyhow::Error::msg)?;
-            if !variables.used.is_empty() {
+            if variables.used().next().is_some() {
                 secrets::add(
-                    &variables.used,
+                    variables.used(),
                     &format!("{} {} {}", plan.name, plan.folder, to_toml(plan)),
                 );
             }

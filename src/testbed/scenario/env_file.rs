@@ -1,110 +1,173 @@
-//! Reads env files, and interpolates variables, as Compose does.
-#![allow(clippy::disallowed_methods, reason = "files are read before any trial")]
+//! Reads env files as Compose does. dotenvy has another syntax, and would expand the variables of Retrial's own environment.
 
-use std::{fs::File, io::Read as _, path::Path};
+use std::path::{Path, PathBuf};
 
 use retrial_plan::Environment;
 
-/// The size limit of a file, and of all values of a plan.
-pub(crate) const MAX_FILE_BYTES: u64 = 4 << 20;
+use crate::interpolation::{Interpolation, MAX_BYTES, Scope};
+use crate::user_files::{NotText, decode_lossy, read_bytes};
 
-/// Reads a text file. A program can read any of those itself, but not Retrial's `/proc/self/environ`, whose size is 0.
-pub(crate) fn read(file: &Path) -> Result<String, String> {
-    let (mut bytes, name) = (Vec::new(), file.display());
-    let found = file.metadata().ok().filter(|it| it.is_file());
-    let size = found.ok_or_else(|| format!("{name} is not a file"))?.len().min(MAX_FILE_BYTES);
-    let read = File::open(file).and_then(|it| it.take(size).read_to_end(&mut bytes));
-    read.map_err(|error| format!("{name}: {error}"))?;
-    if bytes.contains(&0) {
-        return Err(format!("{name} is not a text file in UTF-8"));
-    }
-    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned())
+/// The syntax of an env file.
+#[derive(Clone, Copy)]
+pub(crate) enum Format {
+    Compose,
+    /// That of `docker run --env-file`: no quotes, escapes or variables.
+    Raw,
 }
 
-/// Reads a file of `NAME=VALUE` lines as Compose does. dotenvy would expand the variables of Retrial's own environment, and
-/// rejects a space in a value without quotes.
-pub(crate) fn read_env(file: &Path) -> Result<Environment, String> {
-    let (text, mut env) = (read(file)?, Environment::new());
-    let mut lines = text.lines().map(str::trim).zip(1..);
-    while let Some((line, number)) = lines.find(|(it, _)| !it.is_empty() && !it.starts_with('#')) {
-        let error = |what| format!("{}:{number}: {what}", file.display());
-        let (name, value) = line
-            .trim_start_matches("export ")
-            .split_once('=')
-            .ok_or_else(|| error("expected NAME=VALUE"))?;
-        let value = match value.trim_start().split_at_checked(1) {
-            Some((quote @ ("\"" | "'"), rest)) => {
-                let mut rest = rest.to_owned();
-                let end = loop {
-                    match rest.match_indices(quote).find(|(at, _)| !rest[..*at].ends_with('\\')) {
-                        Some((end, _)) => break end,
-                        None => {
-                            rest = rest
-                                + "\n"
-                                + lines.next().ok_or_else(|| error("the quote is not closed"))?.0
-                        }
-                    }
-                };
-                let inner = rest[..end].replace(&format!("\\{quote}"), quote);
-                if quote == "'" { inner } else { interpolate(&inner.replace("\\n", "\n"), &env) }
-            }
-            _ => interpolate(value.split(" #").next().unwrap_or(value).trim(), &env),
-        };
-        env.insert(name.trim().to_owned(), value);
+/// Reads a file that a scenario refers to. A program can read any of those itself, but not Retrial's `/proc/self/environ`,
+/// whose size is 0.
+pub(crate) fn read_referenced(file: &Path) -> Result<Vec<u8>, String> {
+    match file.metadata().ok().filter(|found| found.is_file()).map(|found| found.len()) {
+        Some(0) => Ok(Vec::new()),
+        Some(_) => read_bytes(file, MAX_BYTES),
+        None => Err(format!("{} is not a file", file.display())),
+    }
+}
+
+/// Returns the variables of several files. A later one can refer to those of an earlier one, and overrides them.
+pub(crate) fn read_all(
+    files: &[PathBuf],
+    scope: Scope<'_>,
+    interpolation: &mut Interpolation,
+) -> Result<Environment, String> {
+    let mut env = Environment::new();
+    for file in files {
+        read_into(&mut env, file, Format::Compose, scope, interpolation)?;
     }
     Ok(env)
 }
 
-/// Expands `$NAME`, `${NAME}`, `${NAME:-default}` and `${NAME:+other}`, as the Compose Specification defines them.
-pub(crate) fn interpolate(text: &str, env: &Environment) -> String {
-    let is_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
-    // Each open brace has its own buffer, so that defaults can nest.
-    let (mut outer, mut done, mut rest) = (Vec::new(), String::new(), text);
-    while let Some(next) = rest.chars().next() {
-        rest = &rest[next.len_utf8()..];
-        match next {
-            '$' if rest.starts_with('{') => {
-                outer.push(std::mem::take(&mut done));
-                rest = &rest[1..];
-            }
-            '$' if rest.starts_with(|it: char| is_name(it) && !it.is_ascii_digit()) => {
-                let name;
-                (name, rest) = rest.split_at(rest.find(|it| !is_name(it)).unwrap_or(rest.len()));
-                done += env.get(name).map_or("", |it| it);
-            }
-            '$' => {
-                done.push('$');
-                rest = rest.strip_prefix('$').unwrap_or(rest);
-            }
-            '}' if !outer.is_empty() => {
-                let (name, operator) =
-                    done.split_at(done.find(|it| !is_name(it)).unwrap_or(done.len()));
-                let value =
-                    env.get(name).filter(|it| !(it.is_empty() && operator.starts_with(':')));
-                let value = match (value, operator.trim_start_matches(':').split_at_checked(1)) {
-                    (None, Some(("-", other))) | (Some(_), Some(("+", other))) => other,
-                    (value, _) => value.map_or("", |it| it),
-                };
-                done = outer.pop().unwrap_or_default() + value;
-            }
-            _ => done.push(next),
+/// Adds the variables of a file. A name without a value takes that of the scope, if it has one.
+pub(crate) fn read_into(
+    env: &mut Environment,
+    file: &Path,
+    format: Format,
+    scope: Scope<'_>,
+    interpolation: &mut Interpolation,
+) -> Result<(), String> {
+    // A comment may have any encoding.
+    let text = decode_lossy(&read_referenced(file)?);
+    let mut rest = text.trim_start();
+    while !rest.is_empty() {
+        let start = text.len() - rest.len();
+        let line = || 1 + text[..start].matches('\n').count();
+        let located = |why: String| format!("{}:{}: {why}", file.display(), line());
+        let (first_line, next_lines) = rest.split_once('\n').unwrap_or((rest, ""));
+        if first_line.starts_with('#') {
+            rest = next_lines.trim_start();
+            continue;
         }
-        if done.len() as u64 > MAX_FILE_BYTES {
-            break;
+        let not_text = || NotText { file: file.into(), line: line() }.to_string();
+        let is_text = |text: &str| !text.contains(['\0', char::REPLACEMENT_CHARACTER]);
+        let (name, value, after) = match format {
+            Format::Compose => assignment(rest),
+            Format::Raw => {
+                raw_assignment(first_line).map(|(name, value)| (name, value, next_lines))
+            }
         }
+        .map_err(|why| if is_text(first_line) { located(why) } else { not_text() })?;
+        let scope = [scope, &[&*env]].concat();
+        let value = match value {
+            Value::Inherited => interpolation.get(name, &scope),
+            Value::Literal(text) => Some(text),
+            Value::Template(text) => Some(interpolation.expand(&text, &scope).map_err(located)?),
+        };
+        if !value.as_deref().is_none_or(is_text) {
+            return Err(not_text());
+        }
+        // Compose accepts a line without a name, such as a rule of `=`.
+        env.extend(value.filter(|_| !name.is_empty()).map(|value| (name.to_owned(), value)));
+        rest = after.trim_start();
     }
-    outer.push(done);
-    outer.join("${")
+    Ok(())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+enum Value {
+    Inherited,
+    Literal(String),
+    Template(String),
+}
 
-    #[test]
-    fn variables_expand_as_in_compose() {
-        let env = [("A", "a"), ("E", "")].map(|(name, it)| (name.to_owned(), it.to_owned())).into();
-        let text = "$A/${B:-${A}x}/${E:-d}/${E-d}/${A:+p}/$$A/$2/{}/${A";
-        assert_eq!(interpolate(text, &env), "a/ax/d//p/$A/$2/{}/${A");
+fn raw_assignment(line: &str) -> Result<(&str, Value), String> {
+    let line = line.strip_suffix('\r').unwrap_or(line);
+    let (name, value) = match line.split_once('=') {
+        Some((name, value)) => (name, Value::Literal(value.to_owned())),
+        None => (line, Value::Inherited),
+    };
+    match name.is_empty() || name.contains([' ', '\t']) {
+        true => Err("expected NAME=VALUE, without spaces in the name".into()),
+        false => Ok((name, value)),
     }
+}
+
+/// Returns the name and the value with which a text begins, and the text after them.
+fn assignment(text: &str) -> Result<(&str, Value, &str), String> {
+    let is_blank = |letter: char| letter.is_whitespace() && letter != '\n';
+    let exported = text.strip_prefix("export").filter(|rest| rest.starts_with(is_blank));
+    let text = exported.map_or(text, |rest| rest.trim_start_matches(is_blank));
+    let (name, rest) = text.split_at(text.find(['=', ':', '\n']).unwrap_or(text.len()));
+    let name = name.trim_end();
+    if !name.chars().all(|it| it.is_alphanumeric() || "_.-[]".contains(it)) {
+        return Err(
+            "expected NAME=VALUE, with letters, digits, `_`, `.` and `-` in the name".into()
+        );
+    }
+    let Some(rest) = rest.strip_prefix(['=', ':']) else {
+        return Ok((name, Value::Inherited, rest));
+    };
+    let rest = rest.trim_start_matches(is_blank);
+    let Some(quote) = rest.chars().next().filter(|first| "'\"".contains(*first)) else {
+        let (line, rest) = rest.split_once('\n').unwrap_or((rest, ""));
+        let value = line.split_once(" #").map_or(line, |(value, _)| value);
+        return Ok((name, Value::Template(value.trim_end().to_owned()), rest));
+    };
+    let (mut value, mut letters) = (String::new(), rest[1..].chars());
+    loop {
+        match letters.next().ok_or("the quote is not closed")? {
+            letter if letter == quote => break,
+            '\\' => match letters.next() {
+                Some(letter) if letter == quote => value.push(quote),
+                other => value.extend(['\\'].into_iter().chain(other)),
+            },
+            letter => value.push(letter),
+        }
+    }
+    let value =
+        if quote == '"' { Value::Template(unescape(&value)) } else { Value::Literal(value) };
+    Ok((name, value, letters.as_str()))
+}
+
+/// Replaces the escapes of a value in double quotes. The result is still to be interpolated.
+fn unescape(mut text: &str) -> String {
+    const ESCAPES: [(char, &str); 10] = [
+        ('a', "\x07"),
+        ('b', "\x08"),
+        ('f', "\x0c"),
+        ('n', "\n"),
+        ('r', "\r"),
+        ('t', "\t"),
+        ('v', "\x0b"),
+        ('$', "$$"),
+        ('"', "\""),
+        ('\\', "\\"),
+    ];
+    let mut done = String::new();
+    while let Some((before, after)) = text.split_once('\\') {
+        done += before;
+        let octal = after.strip_prefix('0').and_then(|digits| digits.get(..3));
+        let octal = octal.filter(|digits| !digits.starts_with('+'));
+        text = if let Some((_, meaning)) = ESCAPES.iter().find(|it| after.starts_with(it.0)) {
+            done += meaning;
+            &after[1..]
+        } else if let Some(Ok(code)) = octal.map(|digits| u8::from_str_radix(digits, 8)) {
+            done.push(code.into());
+            &after[4..]
+        } else {
+            // Compose also drops the 0 of an octal escape that is invalid.
+            done.push('\\');
+            after.strip_prefix('0').unwrap_or(after)
+        };
+    }
+    done + text
 }

@@ -1,19 +1,16 @@
 //! Replaces the names of files in the tree with their contents.
 //!
 //! A plan therefore needs no other file, and neither do the traces and shrunk scenarios that contain it.
-#![allow(clippy::disallowed_methods, reason = "files are read before any trial")]
 
-use std::{
-    fs::File,
-    io::Read as _,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use retrial_plan::SchemaType;
 use retrial_types::SortedMap;
 
+use super::json_samples::{MAX_SAMPLE_FILE_BYTES, json_samples};
 use super::problem::{Findings, Place};
 use super::tree::{Node, Table, Value};
+use super::user_files::{decode, decode_lossy, read_head};
 
 /// The most bytes that files may add to a plan. It leaves room for the rest in a scenario file that contains them.
 pub(super) const MAX_EMBEDDED_BYTES: usize = 768 << 10;
@@ -95,7 +92,7 @@ fn schema_text(directory: &Path, file: &str, others: &Table) -> Result<String, S
     if bytes.len() + texts.map(str::len).sum::<usize>() > MAX_EMBEDDED_BYTES {
         return Err(format!("{file} is too large: a schema may have {MAX_EMBEDDED_BYTES} bytes"));
     }
-    String::from_utf8(bytes).map_err(|_| format!("{file} is not UTF-8"))
+    decode(file.as_ref(), &bytes).map_err(|error| error.to_string())
 }
 
 /// Replaces the name of a sample file with as many of its lines as the producer sends.
@@ -130,22 +127,29 @@ fn samples(
     }
 }
 
-/// Returns the first `wanted` lines of a file that are not blank, each with its number.
+/// Returns the first `wanted` samples of a file, each with the number of its line.
 fn lines(directory: &Path, file: &str, wanted: usize) -> Result<Vec<(usize, String)>, String> {
     let bytes = read(directory, file)?;
-    let is_cut = bytes.len() > MAX_EMBEDDED_BYTES;
-    let lines = (1..).zip(bytes.split_inclusive(|byte| *byte == b'\n'));
-    let lines = lines.filter(|(_, line)| !line.trim_ascii().is_empty());
-    let lines = lines.filter(|(_, line)| !is_cut || line.ends_with(b"\n")).take(wanted);
-    let lines = lines.map(|(number, line)| match str::from_utf8(line) {
-        Ok(text) => Ok((number, text.trim_end_matches(['\r', '\n']).to_owned())),
-        Err(_) => Err(format!(
-            "{file}:{number}: the line is not UTF-8; write binary samples in Base64, with value-format = \"base64\""
-        )),
-    });
-    let lines: Vec<_> = lines.collect::<Result<_, _>>()?;
-    match lines.len() {
-        read if is_cut && read < wanted => Err(format!(
+    let text = decode_lossy(&bytes);
+    let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
+    let mut lines = Vec::from_iter(lines.map(|(number, line)| (number, line.to_owned())));
+    // Other lines need not be JSON, since they may have placeholders or be malformed on purpose.
+    if lines.first().is_some_and(|(_, line)| ["{", "[", "[{"].contains(&line.trim())) {
+        lines = json_samples(file, &text)?;
+    }
+    let first_unused = lines.get(wanted).map_or(usize::MAX, |(number, _)| *number);
+    if let Some(error) = decode(file.as_ref(), &bytes).err().filter(|it| it.line < first_unused) {
+        return Err(format!(
+            "{error}, and write binary samples in Base64, with value-format = \"base64\""
+        ));
+    }
+    lines.truncate(wanted);
+    let mut room = MAX_EMBEDDED_BYTES;
+    let fits = |(_, line): &&(usize, String)| {
+        room.checked_sub(line.len() + 1).inspect(|left| room = *left).is_some()
+    };
+    match lines.iter().take_while(fits).count() {
+        read if read < lines.len() => Err(format!(
             "{file} is too large: {MAX_EMBEDDED_BYTES} bytes are allowed, which hold {read} of its lines; set `records` to send fewer"
         )),
         0 => Err(format!("{file} is empty")),
@@ -153,11 +157,10 @@ fn lines(directory: &Path, file: &str, wanted: usize) -> Result<Vec<(usize, Stri
     }
 }
 
-/// Reads a file without its byte-order mark, up to a few bytes beyond [`MAX_EMBEDDED_BYTES`].
+/// Reads the beginning of a file, which has far more than a plan can embed.
 ///
 /// A scenario may come from anybody, and what it reads ends up in reports, so the file must be below its directory.
 fn read(directory: &Path, file: &str) -> Result<Vec<u8>, String> {
-    const MARK: &[u8] = "\u{feff}".as_bytes();
     let failed = |error: std::io::Error| format!("cannot read {file}: {error}");
     let path = directory.join(file).canonicalize().map_err(failed)?;
     if !path.starts_with(directory.canonicalize().map_err(failed)?) {
@@ -166,8 +169,5 @@ fn read(directory: &Path, file: &str) -> Result<Vec<u8>, String> {
     if !path.is_file() {
         return Err(format!("cannot read {file}: it is not a regular file"));
     }
-    let mut bytes = Vec::new();
-    let limit = (MARK.len() + MAX_EMBEDDED_BYTES + 1) as u64;
-    File::open(path).and_then(|it| it.take(limit).read_to_end(&mut bytes)).map_err(failed)?;
-    Ok(bytes.strip_prefix(MARK).unwrap_or(&bytes).to_vec())
+    read_head(&directory.join(file), MAX_SAMPLE_FILE_BYTES)
 }

@@ -18,7 +18,8 @@
 //! | `load`, `stages` | drive the stages above |
 //! | `metadata` | the keys that are not part of the plan: metadata and variants |
 //! | `problem` | errors with their spans, rendered like those of rustc |
-//! | `variables`, `env_file`, `compose` | resolve references to the command line, to env files and to Compose files |
+//! | `variables`, `env_file`, `compose`, `interpolation` | resolve references to the command line, to env files and to Compose files |
+//! | `user_files`, `json_samples` | read, decode and replace the user's files, for both front ends |
 //! | `print` | writes a plan as TOML |
 //! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
 //! | `explain`, `glossary` | the entries of `retrial explain` and of the generated reference |
@@ -30,6 +31,8 @@ mod exercise;
 mod explain;
 mod files;
 mod glossary;
+mod interpolation;
+mod json_samples;
 mod languages;
 mod load;
 mod metadata;
@@ -40,6 +43,7 @@ mod schema;
 mod shorthand;
 mod stages;
 mod tree;
+mod user_files;
 mod validate;
 mod variables;
 mod variants;
@@ -47,10 +51,11 @@ mod variants;
 #[cfg(test)]
 mod tests;
 
-pub use compose::ComposeFile;
+pub use compose::{Build, ComposeFiles, ComposeProject, ComposeService};
 pub use exercise::Exercise;
 pub use explain::{explain, explanations, meanings, vocabulary};
 pub use glossary::{Explanation, nearest};
+pub use json_samples::{MAX_SAMPLE_FILE_BYTES, json_samples};
 pub use languages::{LANGUAGES, Languages};
 pub use load::{Scenario, below_current_directory};
 pub use metadata::{Acceptance, Prediction};
@@ -59,4 +64,5 @@ pub use print::{contracts, to_toml, toml_key, try_to_toml, with_contracts};
 pub(crate) use problem::Finding;
 pub use problem::Problems;
 pub use schema::schema;
+pub use user_files::{NotText, decode, decode_lossy, read_bytes, read_head, replace_file};
 pub use variables::Variables;

@@ -7,9 +7,9 @@ use retrial_host::{Observations, Protocol};
 use retrial_model::{extra_name, machine_of};
 use retrial_plan::{
     Command, ContractPlan, Environment, Format, Level, ProducerPlan, ServiceKind, TopicPlan,
-    Untested, matches_pattern,
+    Untested, matches_pattern, shortened,
 };
-use retrial_scenario::Variables;
+use retrial_scenario::{ComposeFiles, Variables};
 use retrial_types::{SortedMap, SortedSet};
 use retrial_verdicts::Trial;
 
@@ -41,7 +41,7 @@ pub struct Program {
     /// The headers of the request that have references. They are not varied.
     pub credentials: Vec<(String, String)>,
     pub env_files: Vec<PathBuf>,
-    pub compose: Option<PathBuf>,
+    pub compose: Vec<PathBuf>,
     pub services: Vec<Selection>,
     pub setup: Vec<String>,
     pub migrations: Vec<String>,
@@ -105,27 +105,31 @@ pub(super) struct Draft<'p> {
 impl<'p> Draft<'p> {
     /// Reads the project's files.
     pub fn new(program: &'p Program) -> Result<Self, String> {
-        let (mut given, mut notes) = (Environment::new(), Vec::new());
-        for file in &program.env_files {
-            let env = Variables::references(file)?;
-            notes.push(format!("From {}: {}", file.display(), names(&env)));
-            given.extend(env);
+        let (mut values, mut notes) = (Variables::new(&program.variables), Vec::new());
+        let mut given = values.references(&program.env_files)?;
+        if !program.env_files.is_empty() {
+            let files = Vec::from_iter(program.env_files.iter().map(|it| it.display().to_string()));
+            notes.push(format!("From {}: {}", files.join(" and "), names(&given)));
         }
         given.extend(program.env.iter().map(|it| (it.clone(), Variables::reference(it))));
-        let mut values = Variables::new(&program.variables);
-        let file = program
-            .compose
-            .clone()
-            .or_else(project::find_compose)
-            .filter(|it| it != Path::new("none"));
-        let compose =
-            match file.map(|it| Compose::read(&it, &program.env_files, &program.variables)) {
-                Some(Err(why)) if program.compose.is_none() && program.services.is_empty() => {
-                    notes.push(format!("Not used: {why}"));
-                    Compose::default()
-                }
-                compose => compose.transpose()?.unwrap_or_default(),
-            };
+        let env_files = program.env_files.clone();
+        let compose = match &program.compose[..] {
+            [] => project::find_compose(&env_files, &program.variables),
+            [none] if none == Path::new("none") => Ok(None),
+            files => Ok(Some(ComposeFiles { files: files.to_vec(), env_files })),
+        };
+        let compose = compose
+            .and_then(|files| {
+                files.map(|it| Compose::read(&it, &mut values, &mut notes)).transpose()
+            })
+            .map_err(|why| {
+                why + "\n  = help: to check without a Compose file, pass --compose none"
+            })?
+            .unwrap_or_default();
+        let unset = Vec::from_iter(values.unset().cloned()).join(", ");
+        notes.extend((!unset.is_empty()).then(|| {
+            format!("Not set, and so empty: {}. Pass each with --env", shortened(&unset, 200))
+        }));
         let mut selected = services::select(&program.command, &program.services, &compose)?;
         let called = program.request.as_ref().map(|request| &request.call.service);
         selected.sort_by_key(|(name, ..)| Some(name) != called);
@@ -194,7 +198,7 @@ impl<'p> Draft<'p> {
             // An error has ended the discovery before it began.
             let _ = variables.command(&service.written_command, Path::new(""));
         }
-        variables.used.into_iter().chain(self.program.variables.clone()).collect()
+        variables.used().cloned().chain(self.program.variables.clone()).collect()
     }
 
     /// Returns the name of the scenario, which is that of its first program.

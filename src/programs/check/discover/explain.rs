@@ -343,6 +343,26 @@ pub(super) fn require_known_peers(draft: &Draft<'_>) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Fails if no server gets the files of `--migrations`.
+pub(super) fn require_database(draft: &Draft<'_>) -> Result<(), Problem> {
+    let is_used = || draft.supplied(false).iter().any(|peer| !draft.init(peer).is_empty());
+    match draft.program.migrations.is_empty() || is_used() {
+        true => Ok(()),
+        false => Err(Problem::new(
+            "--migrations has no effect, because the program connects to neither PostgreSQL nor MySQL",
+            "pass samples that reach its database, or prepare another kind of database with --setup",
+        )),
+    }
+}
+
+/// Returns a note on each `--schema` for a topic that the program has not used. It may still do so under a fault.
+pub(super) fn unused_schemas(draft: &Draft<'_>) -> Vec<String> {
+    let topics = draft.formats.iter().flatten().filter_map(|(topic, _)| topic.as_ref());
+    let is_written = |topic: &String| draft.services.iter().any(|it| it.written.contains(topic));
+    let unused = topics.filter(|topic| !draft.topics.contains_key(*topic) && !is_written(topic));
+    unused.map(|topic| format!("Not used without faults: --schema for {topic}")).collect()
+}
+
 /// Returns a note on each `--respond` that no call of the trial matches.
 pub(super) fn unused_responses(draft: &Draft<'_>, trial: &Trial) -> Vec<String> {
     let routes = trial.history.events.iter().filter_map(|it| {

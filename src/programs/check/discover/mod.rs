@@ -12,7 +12,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `project`, `services` | reads Compose files, and selects the programs |
+//! | `project`, `dockerfile`, `services` | reads Compose files, and selects the programs |
 //! | `topics` | guesses the topics that a program never asks for |
 //! | `samples`, `variants`, `probes` | reads the samples, renames their ids, and finds out which of those may change |
 //! | `streams` | recognizes stream processors, and plans their event time |
@@ -21,6 +21,7 @@
 //! | `explain` | the notes of the report, and the errors |
 
 mod clusters;
+mod dockerfile;
 mod draft;
 mod explain;
 mod peers;
@@ -131,7 +132,9 @@ impl Search<'_> {
         self.link_samples()?;
         let unused = explain::unused_responses(&self.draft, &trial);
         self.draft.notes.extend(unused);
+        self.draft.notes.extend(explain::unused_schemas(&self.draft));
         explain::require_pipeline(&self.draft, &trial)?;
+        explain::require_database(&self.draft)?;
         if !self.draft.has_group() {
             return load(&self.draft, Purpose::Check).map(drop);
         }

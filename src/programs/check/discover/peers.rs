@@ -4,7 +4,7 @@ use retrial_host::{Handshake, Observations, Protocol};
 use retrial_plan::{Discovery, Plan, ServerKind, ServiceKind};
 use retrial_types::{SortedMap, SortedSet};
 
-use super::project::{Compose, Container};
+use super::project::{self, Compose, Container};
 
 /// The port of OTLP over gRPC, and that of Jaeger's collector.
 const TELEMETRY_PORTS: [u16; 2] = [4317, 14250];
@@ -147,7 +147,8 @@ impl Peers {
                 .iter()
                 .filter(|it| Protocol::Server(it.kind) == *protocol)
                 .collect();
-            let container = alike.iter().find(|it| it.is_at(address) || alike.len() == 1).copied();
+            let container = alike.iter().find(|it| it.is_at(address)).copied();
+            let container = container.or(project::only(&alike, |it| it.is_active));
             // Their clients list the nodes of one cluster, or have a host name for each bucket.
             let is_cluster = matches!(
                 protocol,

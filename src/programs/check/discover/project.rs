@@ -6,17 +6,18 @@
 use std::{
     collections::VecDeque,
     fs,
-    io::Read as _,
     path::{Path, PathBuf},
 };
 
 use retrial_plan::{Command, ConfigMap, Environment, SchemaPlan, ServerKind};
-use retrial_scenario::{ComposeFile, Variables, below_current_directory};
-use serde_yaml_ng::Value;
+use retrial_scenario::{
+    Build, ComposeFiles, ComposeService, Variables, below_current_directory, decode_lossy,
+    read_head,
+};
+
+use super::dockerfile::Image;
 
 const MAX_FILE_BYTES: u64 = 4 << 20;
-const COMPOSE_FILES: [&str; 4] =
-    ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 /// The beginnings of the names of images.
 const IMAGES: [(ServerKind, &[&str]); 4] = [
     (ServerKind::Postgres, &["postgres", "postgis", "pgvector", "timescaledb"]),
@@ -63,6 +64,7 @@ const DEPENDENCIES: [&str; 4] = ["node_modules", "vendor", "target", "site-packa
 /// What a Compose file says.
 #[derive(Default)]
 pub(super) struct Compose {
+    /// The names of its files, for messages.
     pub file: String,
     pub services: Vec<Definition>,
     pub servers: Vec<Container>,
@@ -71,18 +73,23 @@ pub(super) struct Compose {
 /// Any service. Its errors matter only if it is checked.
 pub(super) struct Definition {
     pub name: String,
+    /// False if only a profile would start it.
+    pub is_active: bool,
     /// True if it is built from source, and if that is in the current directory.
     pub is_built: bool,
     pub is_built_here: bool,
     pub env: Result<Environment, String>,
     /// How it is started from the current directory, or why that is not known.
-    pub command: Result<Command, &'static str>,
+    pub command: Result<Command, String>,
+    /// Its keys that may affect the program, and are not read.
+    pub unread: Vec<&'static str>,
 }
 
 /// A service whose image is a server that Retrial has.
 pub(super) struct Container {
     pub name: String,
     pub kind: ServerKind,
+    pub is_active: bool,
     hosts: Vec<String>,
     published: Vec<u16>,
     pub env: Environment,
@@ -116,15 +123,21 @@ impl Container {
     }
 }
 
+/// Returns the only one of some services, or else the only one that Compose would start.
+pub(super) fn only<'s, S>(services: &[&'s S], is_active: impl Fn(&S) -> bool) -> Option<&'s S> {
+    let active = Vec::from_iter(services.iter().filter(|service| is_active(service)));
+    match (services, &active[..]) {
+        ([only], _) | (_, &[only]) => Some(only),
+        _ => None,
+    }
+}
+
 /// Returns the beginning of a regular file.
 pub(super) fn read(file: &Path) -> Result<String, String> {
-    let (mut bytes, name) = (Vec::new(), file.display());
-    if !file.is_file() {
-        return Err(format!("{name} is not a file"));
+    match file.is_file() {
+        true => read_head(file, MAX_FILE_BYTES).map(|bytes| decode_lossy(&bytes)),
+        false => Err(format!("{} is not a file", file.display())),
     }
-    let read = fs::File::open(file).and_then(|it| it.take(MAX_FILE_BYTES).read_to_end(&mut bytes));
-    read.map_err(|error| format!("{name}: {error}"))?;
-    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned())
 }
 
 /// Returns the text of a file, or that of the files up to two levels below a directory.
@@ -214,189 +227,144 @@ fn settings(command: &[String]) -> (ConfigMap, Vec<String>) {
 }
 
 fn is_configuration(path: &str) -> bool {
-    let path = path.split(':').next().unwrap_or(path);
     [".conf", ".cnf", "conf.d"].iter().any(|ending| path.ends_with(ending))
 }
 
-/// Returns the Compose file of the current directory, or of a parent within the same repository.
-pub(super) fn find_compose() -> Option<PathBuf> {
+/// Returns the Compose files of the current directory, or of a parent within the same repository.
+pub(super) fn find_compose(
+    env_files: &[PathBuf],
+    given: &Environment,
+) -> Result<Option<ComposeFiles>, String> {
     let mut directory = PathBuf::new();
     for _ in 0..4 {
-        let found = COMPOSE_FILES.iter().map(|it| directory.join(it)).find(|it| it.is_file());
+        let found = ComposeFiles::find(&directory, env_files, given)?;
         if found.is_some() || directory.join(".git").exists() {
-            return found;
+            return Ok(found);
         }
         directory.push("..");
     }
-    None
-}
-
-struct Reader {
-    file: ComposeFile,
-    /// The `PATH` of the references to it.
-    path: String,
+    Ok(None)
 }
 
 impl Compose {
-    /// Returns the names of the services that are built from source.
+    /// Returns the names of the services that are built from source, and that Compose would start.
     pub fn built(&self) -> Vec<&str> {
         self.services
             .iter()
-            .filter(|service| service.is_built)
+            .filter(|service| service.is_built && service.is_active)
             .map(|service| &*service.name)
             .collect()
     }
 
-    /// The variables of `env_files` and of `given` are interpolated in it.
+    /// Adds what it leaves out to `notes`.
     pub fn read(
-        path: &Path,
-        env_files: &[PathBuf],
-        given: &Environment,
+        files: &ComposeFiles,
+        values: &mut Variables,
+        notes: &mut Vec<String>,
     ) -> Result<Compose, String> {
-        let reader = Reader {
-            file: ComposeFile::read(path, env_files, given)?,
-            path: Variables::compose_path(path, env_files)?,
-        };
-        let services = reader.file.services.as_mapping().into_iter().flatten();
-        let services: Vec<_> =
-            services.filter_map(|(name, service)| Some((name.as_str()?, service))).collect();
-        let servers = services.iter().filter_map(|(name, it)| reader.container(name, it)).collect();
-        let services = services.into_iter().map(|(name, service)| Definition {
-            name: name.to_owned(),
-            is_built: !service["build"].is_null(),
-            is_built_here: reader.is_built_here(service),
-            env: reader.environment(name, service),
-            command: reader.command(name, service),
-        });
-        Ok(Compose { file: path.display().to_string(), services: services.collect(), servers })
-    }
-}
-
-/// Returns the `CMD` or the `ENTRYPOINT` of a Dockerfile's last stage, in exec form.
-fn instruction(dockerfile: &str, keyword: &str) -> Option<Command> {
-    let text = dockerfile.replace('\r', "").replace("\\\n", "");
-    let lines = text.lines().rev().filter_map(|line| line.trim().split_once(char::is_whitespace));
-    let mut stage = lines.take_while(|(word, _)| !word.eq_ignore_ascii_case("FROM"));
-    let (_, rest) = stage.find(|(word, _)| word.eq_ignore_ascii_case(keyword))?;
-    Some(serde_json::from_str(rest).unwrap_or_else(|_| ["sh", "-c", rest].map(String::from).into()))
-}
-
-impl Reader {
-    fn text(&self, value: &Value) -> Option<String> {
-        self.file.text(value)
-    }
-
-    /// Returns the entry point and the command, which run in the context of the build. The Dockerfile has their defaults.
-    fn command(&self, name: &str, service: &Value) -> Result<Command, &'static str> {
-        let mut words = Vec::new();
-        let (build, image) = (&service["build"], read_all(&self.dockerfile(service), 0));
-        if !build.is_null() && build["target"].is_null() && service["entrypoint"].is_null() {
-            words.extend(instruction(&image, "ENTRYPOINT").unwrap_or_default());
-            words.extend(
-                instruction(&image, "CMD")
-                    .filter(|_| service["command"].is_null())
-                    .unwrap_or_default(),
-            );
-        }
-        if !self.file.command(service)?.is_empty() {
-            words.push(format!("${{compose:{}:{name}}}", self.path));
-        }
-        words.first().ok_or("it has no `command`")?;
-        let paths = [self.file.context(service), ".".into()].map(|path| path.canonicalize());
-        let [Ok(context), Ok(here)] = paths else { return Err("its build context does not exist") };
-        let directory =
-            context.strip_prefix(here).or(Err("it is built outside of the current directory"))?;
-        let enter =
-            ["sh", "-c", r#"cd "$0" && exec "$@""#, &directory.to_string_lossy()].map(String::from);
-        Ok(enter.into_iter().filter(|_| directory != Path::new("")).chain(words).collect())
-    }
-
-    fn dockerfile(&self, service: &Value) -> PathBuf {
-        let name = self.text(&service["build"]["dockerfile"]);
-        self.file.context(service).join(name.unwrap_or("Dockerfile".into()))
-    }
-
-    fn is_built_here(&self, service: &Value) -> bool {
-        let build = &service["build"];
-        let (context, dockerfile) = (self.file.context(service), self.dockerfile(service));
-        let is_here = |it: &Path| it.canonicalize().ok() == Path::new(".").canonicalize().ok();
-        !build.is_null() && (is_here(&context) || dockerfile.parent().is_some_and(is_here))
-    }
-
-    fn environment(&self, name: &str, service: &Value) -> Result<Environment, String> {
-        let mut env = Environment::new();
-        for file in ComposeFile::items(&service["env_file"])
-            .iter()
-            .filter_map(|it| self.text(it).or(self.text(&it["path"])))
-        {
-            let file = self.file.directory.join(file);
-            // Such a file is often not in the repository.
-            env.extend(if file.exists() {
-                Variables::references(&file)?
-            } else {
-                Environment::new()
+        let path = files.reference()?;
+        let mut compose = Compose { file: files.to_string(), ..Compose::default() };
+        for (name, service) in values.compose(files.clone())? {
+            let reference = format!("${{compose:{path}:{name}");
+            let env = service.environment.clone().map(|mut env| {
+                // It names directories of the image.
+                env.shift_remove("PATH");
+                env.into_keys().map(|it| (it.clone(), format!("{reference}:{it}}}"))).collect()
+            });
+            match (kind(service), &env) {
+                (Some(kind), Ok(env)) => compose.servers.push(container(name, kind, service, env)),
+                (Some(_), Err(why)) if service.is_active => return Err(why.clone()),
+                (Some(_), Err(why)) => notes.push(format!("Not used: service {name}: {why}")),
+                (None, _) => {}
+            }
+            compose.services.push(Definition {
+                name: name.clone(),
+                is_active: service.is_active,
+                is_built: service.build.is_some(),
+                is_built_here: service.build.as_ref().is_some_and(is_built_here),
+                env,
+                command: command(service, reference + "}", &files.files[0]),
+                unread: service.unread.clone(),
             });
         }
-        for variable in self.file.environment(service).into_keys() {
-            let reference = format!("${{compose:{}:{name}:{variable}}}", self.path);
-            env.insert(variable, reference);
-        }
-        // It names directories of the image.
-        env.shift_remove("PATH");
-        Ok(env)
-    }
-
-    fn container(&self, name: &str, service: &Value) -> Option<Container> {
-        let image = self.text(&service["image"])?;
-        let image =
-            image.rsplit('/').next().filter(|image| !TOOLS.iter().any(|it| image.contains(it)))?;
-        let (kind, _) =
-            IMAGES.into_iter().find(|(_, names)| names.iter().any(|it| image.starts_with(it)))?;
-        let networks = service["networks"].as_mapping().into_iter().flatten();
-        let hosts = networks
-            .flat_map(|(_, it)| ComposeFile::items(&it["aliases"]))
-            .chain([&service["container_name"], &service["hostname"]]);
-        let published =
-            ComposeFile::items(&service["ports"]).iter().filter_map(|it| match self.text(it) {
-                Some(short) => short.rsplit(':').nth(1)?.parse().ok(),
-                None => self.text(&it["published"])?.parse().ok(),
-            });
-        let mounts =
-            ComposeFile::items(&service["volumes"]).iter().filter_map(|it| match self.text(it) {
-                Some(short) => short
-                    .split_once(':')
-                    .map(|(source, target)| (target.to_owned(), source.to_owned())),
-                None => self.text(&it["target"]).zip(self.text(&it["source"])),
-            });
-        let (mut mounts, others): (Vec<_>, Vec<_>) =
-            mounts.partition(|(target, _)| target.starts_with("/docker-entrypoint-initdb.d"));
-        let (settings, mut left_out) = settings(&self.file.command(service).unwrap_or_default());
-        let files = others.into_iter().filter(|(target, _)| is_configuration(target));
-        left_out.extend(files.map(|(_, source)| source));
-        // Bitnami's images take their settings from such variables.
-        let variables = self.file.environment(service).into_keys();
-        left_out.extend(variables.filter(|name| {
-            let is_of_login = ["PASS", "USER", "DATABASE"].iter().any(|part| name.contains(part));
-            (name.starts_with("POSTGRESQL_")
-                || name.starts_with("REDIS_")
-                || name.contains("_EXTRA_"))
-                && !is_of_login
+        // Of two servers with one address, this is the one that runs.
+        compose.servers.sort_by_key(|server| !server.is_active);
+        notes.extend(files.unused_override().map(|file| {
+            format!("Not used: {}, because the Compose files are named", file.display())
         }));
-        mounts.sort();
-        let init = mounts
-            .iter()
-            .map(|it| self.file.directory.join(it.1.trim_start_matches("./")))
-            .filter(|it| it.exists());
-        Some(Container {
-            name: name.to_owned(),
-            kind,
-            hosts: hosts.filter_map(|it| self.text(it)).chain([name.to_owned()]).collect(),
-            published: published.collect(),
-            env: self.environment(name, service).unwrap_or_default(),
-            init: init.map(|it| it.display().to_string()).collect(),
-            settings,
-            left_out,
-        })
+        Ok(compose)
+    }
+}
+
+/// Returns the entry point and the command, which run in the context of the build. The Dockerfile has their defaults.
+fn command(service: &ComposeService, reference: String, file: &Path) -> Result<Command, String> {
+    let mut words = Vec::new();
+    if let (Some(build), None) = (&service.build, &service.entrypoint)
+        && (service.command.is_none() || build.inline.is_some() || build.dockerfile.exists())
+    {
+        let Image { entrypoint, command } = Image::of(build)?;
+        words.extend(entrypoint);
+        words.extend(command.into_iter().filter(|_| service.command.is_none()));
+    }
+    words.extend((!service.words().is_empty()).then_some(reference));
+    words.first().ok_or("it has no `command`")?;
+    let context = service.build.as_ref().map_or(file.with_file_name("."), |it| it.context.clone());
+    let [Ok(context), Ok(here)] = [context, ".".into()].map(|path| path.canonicalize()) else {
+        return Err("its build context does not exist".into());
+    };
+    let directory =
+        context.strip_prefix(here).or(Err("it is built outside of the current directory"))?;
+    let enter =
+        ["sh", "-c", r#"cd "$0" && exec "$@""#, &directory.to_string_lossy()].map(String::from);
+    Ok(enter.into_iter().filter(|_| directory != Path::new("")).chain(words).collect())
+}
+
+fn is_built_here(build: &Build) -> bool {
+    let is_here = |it: &Path| it.canonicalize().ok() == Path::new(".").canonicalize().ok();
+    is_here(&build.context) || build.dockerfile.parent().is_some_and(is_here)
+}
+
+/// Returns the server that the image of a service is.
+fn kind(service: &ComposeService) -> Option<ServerKind> {
+    let image = service.image.as_ref()?.rsplit('/').next();
+    let image = image.filter(|image| !TOOLS.iter().any(|it| image.contains(it)))?;
+    let found = IMAGES.into_iter().find(|(_, names)| names.iter().any(|it| image.starts_with(it)));
+    found.map(|(kind, _)| kind)
+}
+
+fn container(
+    name: &str,
+    kind: ServerKind,
+    service: &ComposeService,
+    env: &Environment,
+) -> Container {
+    let (mut init, others): (Vec<_>, Vec<_>) = service
+        .mounts
+        .iter()
+        .partition(|(target, _)| target.starts_with("/docker-entrypoint-initdb.d"));
+    init.sort();
+    let (settings, mut left_out) = settings(&service.words());
+    let files = others.into_iter().filter(|(target, _)| is_configuration(target));
+    let (init, missing): (Vec<_>, Vec<_>) =
+        init.into_iter().partition(|(_, source)| source.exists());
+    left_out.extend(files.chain(missing).map(|(_, source)| source.display().to_string()));
+    // Bitnami's images take their settings from such variables.
+    let variables = env.keys().filter(|name| {
+        let is_of_login = ["PASS", "USER", "DATABASE"].iter().any(|part| name.contains(part));
+        (name.starts_with("POSTGRESQL_") || name.starts_with("REDIS_") || name.contains("_EXTRA_"))
+            && !is_of_login
+    });
+    left_out.extend(variables.cloned());
+    Container {
+        name: name.to_owned(),
+        kind,
+        is_active: service.is_active,
+        hosts: service.aliases.iter().cloned().chain([name.to_owned()]).collect(),
+        published: service.published.clone(),
+        env: env.clone(),
+        init: init.iter().map(|(_, source)| source.display().to_string()).collect(),
+        settings,
+        left_out,
     }
 }
 
@@ -485,8 +453,9 @@ services:
         for (name, text) in [("compose.yml", yaml), (".env", env), ("a.sql", ""), ("b.sql", "")] {
             fs::write(directory.path().join(name), text).unwrap();
         }
-        let compose =
-            Compose::read(&directory.path().join("compose.yml"), &[], &Environment::new()).unwrap();
+        let files =
+            ComposeFiles::find(directory.path(), &[], &Environment::new()).unwrap().unwrap();
+        let compose = Compose::read(&files, &mut Variables::default(), &mut Vec::new()).unwrap();
         let written = compose.services[0].env.clone().unwrap();
         assert_eq!(
             written["DB"],

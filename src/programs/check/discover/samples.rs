@@ -1,11 +1,12 @@
 //! Sample records and requests, as their owner gives them.
 
-use std::sync::LazyLock;
+use std::{collections::BTreeMap, sync::LazyLock};
 
 use regex::{Captures, Regex};
 use retrial_env::WallTime;
 use retrial_plan::{ProducerPlan, ServiceCall};
-use serde_json::Value;
+use retrial_scenario::json_samples;
+use serde_json::value::RawValue;
 
 /// Stands for a `{` of a recorded sample that begins no placeholder. It is a character for private use.
 pub(super) const LITERAL_BRACE: char = '\u{f007b}';
@@ -32,29 +33,57 @@ impl Sample {
         Sample { origin, key, value: value.trim().into(), ..Sample::default() }
     }
 
-    /// Reads records as `kcat -J` prints them, one on each line. Of tombstones, it only adds the origins to a list.
+    /// Reads records as `kcat -J` prints them, or bare values. Of tombstones, it only adds the origins to a list.
     ///
     /// # Errors
-    /// Names the line that is no such record.
+    /// Names the line that is neither.
     pub fn read_all(
         file: &str,
         text: &str,
         tombstones: &mut Vec<String>,
     ) -> Result<Vec<Sample>, String> {
-        const HELP: &str = r#"each line is like {"topic": "orders", "key": "7", "headers": ["type", "paid"], "payload": "..."}, as `kcat -C -J` prints it. For a file with one bare value, pass --records "$(cat FILE)""#;
-        let mut all = Vec::new();
-        let lines = text.trim_start_matches('\u{feff}').lines().zip(1..);
-        for (line, number) in lines.filter(|it| !it.0.trim().is_empty()) {
+        const HELP: &str = r#"the file has either values, or records as `kcat -C -J` prints them: {"topic": "orders", "key": "7", "headers": ["type", "paid"], "payload": "..."}"#;
+        let with_help = |why: String| format!("{why}\n  = help: {HELP}");
+        let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
+        let is_json = lines.clone().any(|(_, line)| line.trim_start().starts_with(['{', '[']));
+        let samples = match is_json {
+            true => json_samples(file, text).map_err(with_help)?,
+            false => lines.map(|(number, line)| (number, line.to_owned())).collect(),
+        };
+        let (mut all, mut first) = (Vec::new(), None);
+        for (number, text) in samples {
             let origin = format!("{file}:{number}");
-            match read(&origin, line).map_err(|why| format!("{origin}: {why}\n  = help: {HELP}"))? {
-                Some(sample) => all.push(sample.escaped()),
+            let invalid = |why: &str| with_help(format!("{origin}: {why}"));
+            let fields = match text.starts_with('{') {
+                true => Fields::parse(&text).map_err(|why| invalid(&why))?,
+                false => Fields::default(),
+            };
+            let is_record = fields.is_record();
+            // Otherwise a record with a misspelt field would be sent as a value.
+            let (line, is_first_record) = *first.get_or_insert((number, is_record));
+            if is_record != is_first_record {
+                let [own, other] =
+                    if is_record { ["record", "value"] } else { ["value", "record"] };
+                return Err(invalid(&format!("this is a {own}, but line {line} has a {other}")));
+            }
+            let sample = match is_record {
+                true => fields.sample().map_err(invalid)?,
+                false => Some(Sample::of_value(&text)),
+            };
+            match sample {
+                Some(sample) => all.push(Sample { origin, ..sample }.escaped()),
                 None => tombstones.push(origin),
             }
         }
         if all.is_empty() {
-            return Err(format!("{file} has no record with a payload\n  = help: {HELP}"));
+            return Err(with_help(format!("{file} has no record with a payload")));
         }
         Ok(all)
+    }
+
+    /// True if a text is a record as `kcat -J` prints it, and no value.
+    pub fn is_record(text: &str) -> bool {
+        Fields::parse(text).is_ok_and(|fields| fields.is_record())
     }
 
     /// Returns it without any placeholder but `{i}`, `{i%N}` and `{uuid}`. A record from production may have `/orders/{id}`.
@@ -104,41 +133,89 @@ impl Sample {
     }
 }
 
-fn read(origin: &str, line: &str) -> Result<Option<Sample>, String> {
-    let json: Value = serde_json::from_str(line)
-        .map_err(|it| format!("this is not JSON (column {})", it.column()))?;
-    // kcat prints what it has decoded with a schema as JSON, and all else as a string.
-    let text = |value: &Value| match value {
-        Value::Null => None,
-        Value::String(text) => Some(text.clone()),
-        other => Some(other.to_string()),
-    };
-    let value = json.get("payload").or(json.get("value").filter(|_| json["topic"].is_string()));
-    let Some(value) = text(value.ok_or("it has no `payload`")?) else { return Ok(None) };
-    let pairs: Vec<_> = match &json["headers"] {
-        Value::Null => Vec::new(),
-        Value::Object(all) => all.iter().map(|(name, it)| (Some(&**name), it)).collect(),
-        Value::Array(all) if all.len() % 2 == 0 => {
-            all.chunks(2).map(|it| (it[0].as_str(), &it[1])).collect()
-        }
-        other => vec![(None, other)],
-    };
-    let mut headers: Vec<(String, String)> = Vec::new();
-    for (name, value) in pairs {
-        let name = name.ok_or("`headers` is not a list of names and values in turn")?;
-        headers.retain(|it| it.0 != name);
-        headers.extend(
-            (name != ProducerPlan::ID_HEADER)
-                .then(|| (name.into(), text(value).unwrap_or_default())),
-        );
+/// The fields of a JSON object, as they are written.
+#[derive(Default)]
+struct Fields<'t>(BTreeMap<String, &'t RawValue>);
+
+impl<'t> Fields<'t> {
+    /// The fields that kcat and rpk print.
+    const OF_RECORDS: [&'static str; 15] = [
+        "topic",
+        "partition",
+        "offset",
+        "tstype",
+        "ts",
+        "timestamp",
+        "broker",
+        "headers",
+        "key",
+        "key_schema_id",
+        "key_error",
+        "payload",
+        "value",
+        "value_schema_id",
+        "payload_error",
+    ];
+
+    fn parse(text: &'t str) -> Result<Self, String> {
+        serde_json::from_str(text).map(Fields).map_err(|error| error.to_string())
     }
-    Ok(Some(Sample {
-        origin: origin.into(),
-        topic: text(&json["topic"]),
-        key: text(&json["key"]),
-        headers,
-        value,
-    }))
+
+    /// A value may have a `payload` too, as those of Kafka Connect and of an outbox do. A record also says where it is from.
+    fn is_record(&self) -> bool {
+        let has = |name: &str| self.0.contains_key(name);
+        let has_topic = self.0.get("topic").is_some_and(|it| it.get().starts_with('"'));
+        let is_plain = self.0.keys().all(|name| Self::OF_RECORDS.contains(&&**name));
+        let has_origin = match has_topic {
+            true => is_plain || has("offset"),
+            false => is_plain && ["key", "headers", "offset"].into_iter().any(has),
+        };
+        has_origin && (has("payload") || (has_topic && has("value")))
+    }
+
+    /// Returns `None` for a tombstone.
+    fn sample(&self) -> Result<Option<Sample>, &'static str> {
+        if self.0.contains_key("payload_error") || self.0.contains_key("key_error") {
+            return Err("kcat could not decode this record");
+        }
+        let field = |name: &str| self.0.get(name).map_or(Ok(None), |value| text(value));
+        let Some(value) = field("payload")?.or(field("value")?) else { return Ok(None) };
+        let mut headers: Vec<(String, String)> = Vec::new();
+        for (name, value) in
+            self.headers().ok_or("`headers` is not a list of names and values in turn")?
+        {
+            headers.retain(|it| it.0 != name);
+            if name != ProducerPlan::ID_HEADER {
+                headers.push((name, text(value)?.unwrap_or_default()));
+            }
+        }
+        let (topic, key) = (field("topic")?, field("key")?);
+        Ok(Some(Sample { topic, key, headers, value, ..Sample::default() }))
+    }
+
+    fn headers(&self) -> Option<Vec<(String, &'t RawValue)>> {
+        let all = self.0.get("headers").map_or("null", |all| all.get());
+        if all.starts_with('{') {
+            return Some(Fields::parse(all).ok()?.0.into_iter().collect());
+        }
+        let all = serde_json::from_str::<Option<Vec<&RawValue>>>(all).ok()?.unwrap_or_default();
+        let (pairs, []) = all.as_chunks() else { return None };
+        pairs
+            .iter()
+            .map(|[name, value]| Some((serde_json::from_str(name.get()).ok()?, *value)))
+            .collect()
+    }
+}
+
+/// kcat prints what it has decoded with a schema as JSON, and all else as a string.
+fn text(value: &RawValue) -> Result<Option<String>, &'static str> {
+    match value.get() {
+        "null" => Ok(None),
+        quoted if quoted.starts_with('"') => {
+            serde_json::from_str(quoted).or(Err("a string has half of a surrogate pair"))
+        }
+        other => Ok(Some(other.to_owned())),
+    }
 }
 
 /// A request to the program: `POST http://localhost:8000/orders {"item": "pen"}`.
@@ -229,11 +306,67 @@ mod tests {
             texts,
             [vec![r#"{"id": 1}"#, "paid", "", "f:1"], vec![r#"{"id":2}"#, "7", "f:4"]]
         );
-        for bad in ["{", r#"{"id": 1}"#, r#"{"payload": "a", "headers": ["a"]}"#, "[]"] {
+        for bad in [
+            "{",
+            r#"{"payload": "a", "headers": ["a"]}"#,
+            r#"{"key": 1, "payload": null, "payload_error": "x"}"#,
+        ] {
             assert!(
                 Sample::read_all("f", bad, &mut tombstones).unwrap_err().starts_with("f:1: "),
                 "{bad}"
             );
+        }
+    }
+
+    fn values(text: &str) -> Result<Vec<String>, String> {
+        let all = Sample::read_all("f", text, &mut Vec::new())?;
+        Ok(all
+            .iter()
+            .map(|it| format!("{} {} {}", it.origin, it.topic.as_deref().unwrap_or("-"), it.value))
+            .collect())
+    }
+
+    #[test]
+    fn records_and_values_are_read_in_each_layout() {
+        let pretty = "{\r\n  \"topic\": \"a\",\r\n  \"payload\": \"x\"\r\n}\r\n{\n  \"topic\": \"b\", \"payload\": {\n \"z\": 1.10,\n \"a\": 2}\n}";
+        assert_eq!(values(pretty).unwrap(), ["f:1 a x", r#"f:5 b {"z": 1.10,"a": 2}"#]);
+        let array =
+            "[{\"topic\": \"a\", \"payload\": \"x\"},\n\n {\"topic\": \"b\", \"payload\": \"y\"}]";
+        assert_eq!(values(array).unwrap(), ["f:1 a x", "f:3 b y"]);
+        let bare = "{\"n\": 12345678901234567890123}\n\n[1, 2]\n";
+        assert_eq!(
+            values(bare).unwrap(),
+            [r#"f:1 - {"n": 12345678901234567890123}"#, "f:3 - [1, 2]"]
+        );
+        assert_eq!(values("o-1,25\r\no-2,7\r\n").unwrap(), ["f:1 - o-1,25", "f:2 - o-2,7"]);
+    }
+
+    #[test]
+    fn a_value_with_a_payload_is_a_value() {
+        for value in [
+            r#"{"schema":{"type":"struct","name":"Order"},"payload":{"id":"ORD-10482","amount":25}}"#,
+            r#"{"payload":"x"}"#,
+            r#"{"id":7,"topic":"orders","payload":"x"}"#,
+            r#"{"key":"colour","value":"red"}"#,
+            r#"{"schema":null,"payload":null}"#,
+        ] {
+            assert_eq!(values(value).unwrap(), [format!("f:1 - {value}")]);
+        }
+    }
+
+    #[test]
+    fn a_damaged_file_is_not_read_as_values() {
+        let record = r#"{"topic": "a", "payload": "x"}"#;
+        for (text, error) in [
+            (
+                format!("{record}\n{{\"topic\": \"a\", \"paylod\": 1}}"),
+                "f:2: this is a value, but line 1 has a record",
+            ),
+            (format!("% Reached end of topic\n{record}"), "f:1: this is not JSON"),
+            (format!("{record}\n{{\"topic\": "), "f:2: this is not JSON"),
+            ("[]".into(), "f has no record"),
+        ] {
+            assert!(values(&text).unwrap_err().starts_with(error), "{text}");
         }
     }
 

@@ -6,7 +6,7 @@ use retrial_plan::{Command, Environment, shortened};
 use retrial_scenario::Variables;
 use retrial_types::{SortedMap, SortedSet};
 
-use super::project::{Compose, Definition};
+use super::project::{self, Compose, Definition};
 
 /// The name of the first program's machine until its group is known, and the beginning of the others'. No group id has it by
 /// chance.
@@ -160,9 +160,9 @@ pub(super) fn select<'c>(
         })
     };
     if !command.is_empty() {
-        let mut here = services.iter().filter(|service| service.is_built_here);
+        let here = Vec::from_iter(services.iter().filter(|service| service.is_built_here));
         let own = match selections {
-            [] => here.next().filter(|_| here.next().is_none()),
+            [] => project::only(&here, |service| service.is_active),
             [Selection { name, command: None }] => Some(find(name)?),
             _ => return Err(
                 "for several programs, give each as --service NAME=COMMAND, and none after `--`"
@@ -208,10 +208,15 @@ pub(super) fn prepare(
         if Path::new("package.json").exists() && command[0] != "node" {
             written_env.insert("npm_config_update_notifier".into(), "false".into());
         }
-        if let Some(Definition { name, env, .. }) = definition {
+        if let Some(Definition { name, env, unread, .. }) = definition {
             let own = env.clone()?;
             notes.extend(
                 (!own.is_empty()).then(|| format!("From {file}, service {name}: {}", names(&own))),
+            );
+            notes.extend(
+                (!unread.is_empty()).then(|| {
+                    format!("Not used: these keys of service {name}: {}", unread.join(", "))
+                }),
             );
             written_env.extend(own);
         } else if !built.is_empty() {

@@ -1,6 +1,7 @@
 //! Tests loading and writing of scenario files.
 
 mod bad;
+mod compose;
 mod glossary;
 mod good;
 mod keys;
@@ -8,6 +9,7 @@ mod mutated;
 mod names;
 mod programs;
 mod roundtrip;
+mod user_files;
 
 use crate::{Problems, Scenario};
 
