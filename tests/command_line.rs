@@ -12,16 +12,16 @@ use crate::clients::environment::python;
 const CHECKOUT: &str = env!("CARGO_MANIFEST_DIR");
 
 /// An empty working directory with a link to the checkout's scenarios, and `retrial` on the `PATH`.
-struct Shell(TempDir);
+pub(crate) struct Shell(pub TempDir);
 
 impl Shell {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         symlink(Path::new(CHECKOUT).join("scenarios"), dir.path().join("scenarios")).unwrap();
         Shell(dir)
     }
 
-    fn try_run(&self, line: &str) -> Output {
+    pub fn try_run(&self, line: &str) -> Output {
         let bin = Path::new(env!("CARGO_BIN_EXE_retrial")).parent().unwrap();
         let path = format!("{}:{}", bin.display(), env::var("PATH").unwrap());
         let mut shell = Command::new("sh");
@@ -31,7 +31,7 @@ impl Shell {
 
     /// Runs a line that must succeed, and returns its standard output and standard error.
     #[track_caller]
-    fn run(&self, line: &str) -> (String, String) {
+    pub fn run(&self, line: &str) -> (String, String) {
         let output = self.try_run(line);
         let [out, err] = [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());
         assert!(output.status.success(), "{line}: {}\n{out}{err}", output.status);

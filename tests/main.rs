@@ -19,6 +19,8 @@ mod determinism;
 mod discovery;
 mod ending;
 mod examples;
+#[cfg(target_os = "linux")]
+mod files;
 mod hang_guard;
 mod hostile;
 #[cfg(target_os = "linux")]

@@ -92,9 +92,15 @@ fn dispatch<A: Into<OsString> + Clone>(
         Subcommands::Completions(completions) => manual::completions(completions, &mut streams),
         Subcommands::Man(man) => manual::man(man, &mut streams),
     };
-    let exit = ended.unwrap_or_else(|error| report_error(&error, &mut streams));
-    let flushed = streams.out.flush().and_then(|()| streams.err.flush());
-    if flushed.is_err() { Exit::Interrupted } else { exit }
+    finish(ended, &mut streams)
+}
+
+/// Flushes the output, and reports the error of a command or of that.
+fn finish(ended: anyhow::Result<Exit>, streams: &mut Streams) -> Exit {
+    let flushed = streams.flush();
+    ended
+        .and_then(|exit| Ok(flushed.map(|()| exit)?))
+        .unwrap_or_else(|error| report_error(&error, streams))
 }
 
 /// Prints a clap "error": help and version go to standard output and succeed; anything else is a usage error.
@@ -106,16 +112,15 @@ fn print_usage(error: &clap::Error, streams: &mut Streams) -> Exit {
         }
         _ => (streams.eprint(&text), Exit::BadInput),
     };
-    if written.is_err() { Exit::Interrupted } else { exit }
+    finish(written.map(|()| exit).map_err(Into::into), streams)
 }
 
 /// Reports the error that stopped a command. It counts as bad input, unless it is a broken pipe.
 fn report_error(error: &anyhow::Error, streams: &mut Streams) -> Exit {
-    let is_broken_pipe = error
-        .downcast_ref::<io::Error>()
-        .is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe);
-    // If standard error is closed too, the error cannot be reported.
-    if is_broken_pipe || streams.eprint(&format!("error: {error:#}\n")).is_err() {
+    let is_broken_pipe = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
+    if error.downcast_ref().is_some_and(is_broken_pipe)
+        || streams.eprint(&format!("error: {error:#}\n")).as_ref().is_err_and(is_broken_pipe)
+    {
         return Exit::Interrupted;
     }
     Exit::BadInput

@@ -64,12 +64,10 @@ impl HuntJournal {
 
     fn read(file: &Path) -> anyhow::Result<HuntJournal> {
         let bytes = scenarios::read(file, MAX_BYTES)?;
-        let journal = serde_json::from_slice::<HuntJournal>(&bytes).ok();
-        let is_whole =
-            |it: &HuntJournal| it.summary.found.iter().all(|found| !found.seeds.is_empty());
-        journal
-            .filter(is_whole)
-            .with_context(|| format!("{} is not a hunt journal", file.display()))
+        let not_journal = || format!("{} is not a hunt journal", file.display());
+        let journal: HuntJournal = serde_json::from_slice(&bytes).with_context(not_journal)?;
+        ensure!(journal.summary.found.iter().all(|found| !found.seeds.is_empty()), not_journal());
+        Ok(journal)
     }
 
     /// Fails if the other journal belongs to a different hunt, in which the same seed produces different trials.
@@ -94,9 +92,7 @@ impl HuntJournal {
     /// Replaces the file atomically, so that a killed hunt leaves a complete journal.
     pub fn save(&self) -> anyhow::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
-        let next = file.with_extension("next");
-        scenarios::write(&next, &secrets::mask(&serde_json::to_string_pretty(self)?))?;
-        fs::rename(&next, file).with_context(|| format!("failed to write {}", file.display()))
+        scenarios::write(file, &secrets::mask(&serde_json::to_string_pretty(self)?))
     }
 
     /// Merges the journals of one hunt. Fails unless every shard occurs exactly once.

@@ -4,7 +4,6 @@
 //! removed, so `--out` can name any directory, and an edited finding is safe.
 
 use std::fs;
-use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{self, Path, PathBuf};
 
@@ -14,7 +13,7 @@ use retrial_report::quoted;
 use retrial_scenario::below_current_directory;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{secrets, variables::Given};
+use super::{scenarios, secrets, variables::Given};
 
 /// The default output directory, in the current one.
 pub(super) const ROOT: &str = "retrial-out";
@@ -30,13 +29,14 @@ impl Results {
     /// Creates the directory that `--out` names.
     pub(super) fn at(directory: &Path) -> anyhow::Result<Results> {
         let results = Results(directory.to_owned());
-        fs::create_dir_all(directory).and_then(|()| results.manifest()).with_context(|| {
-            format!("failed to write to the output directory {}", directory.display())
-        })?;
-        if directory.starts_with(ROOT) {
-            // It exists already after the first run.
-            let _ = fs::File::create_new(Path::new(ROOT).join(".gitignore"))
-                .and_then(|mut it| it.write_all(b"*\n"));
+        fs::create_dir_all(directory)
+            .and_then(|()| tempfile::tempfile_in(directory))
+            .with_context(|| {
+                format!("failed to write to the output directory {}", directory.display())
+            })?;
+        let ignore = Path::new(ROOT).join(".gitignore");
+        if directory.starts_with(ROOT) && !ignore.exists() {
+            scenarios::write(&ignore, "*\n")?;
         }
         Ok(results)
     }
@@ -101,19 +101,19 @@ impl Results {
     /// Writes a file whose path comes from this directory, without secrets.
     pub(super) fn write(&self, file: &Path, text: &str) -> anyhow::Result<()> {
         let text = secrets::mask_file(text);
-        let entry = entry(file, text.as_bytes()) + "\n";
-        self.manifest()
-            .and_then(|mut it| it.write_all(entry.as_bytes()))
-            .and_then(|()| fs::write(file, text))
-            .with_context(|| format!("failed to write {}", file.display()))
+        let manifest = self.manifest() + &entry(file, text.as_bytes()) + "\n";
+        // The manifest comes first, or a failure between the two would leave a file that looks like the user's.
+        scenarios::write(&self.0.join(MANIFEST), &manifest)?;
+        scenarios::write(file, &text)
     }
 
-    fn manifest(&self) -> std::io::Result<fs::File> {
-        fs::File::options().create(true).append(true).open(self.0.join(MANIFEST))
+    /// Without a manifest, every file is the user's.
+    fn manifest(&self) -> String {
+        fs::read_to_string(self.0.join(MANIFEST)).unwrap_or_default()
     }
 
     fn is_own(&self, file: &Path) -> bool {
-        let manifest = fs::read_to_string(self.0.join(MANIFEST)).unwrap_or_default();
+        let manifest = self.manifest();
         // The name comes first, so that no unrelated file is read.
         let mut entries =
             manifest.lines().filter(|it| it.split_once(' ').is_some_and(|it| file.ends_with(it.1)));
@@ -160,7 +160,7 @@ impl Programs {
     /// Returns the shell command that runs such a file.
     pub(super) fn command(&self, file: &Path, given: &Given) -> String {
         let shown = |path: &Path| quoted(&path.display().to_string()).to_string();
-        let flags = given.flags();
+        let flags = if self.0.is_some() { given.flags() } else { String::new() };
         match self.0.as_ref().filter(|it| below_current_directory(it).is_none()) {
             None => format!("retrial run {}{flags}", shown(file)),
             Some(directory) => {

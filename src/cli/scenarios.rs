@@ -34,9 +34,10 @@ pub(super) fn read(file: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-#[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
+/// Creates or replaces a file, whole or not at all.
 pub(super) fn write(file: &Path, text: &str) -> anyhow::Result<()> {
-    fs::write(file, text).with_context(|| format!("failed to write {}", file.display()))
+    retrial_scenario::replace_file(file, text.as_bytes())
+        .with_context(|| format!("failed to write {}", file.display()))
 }
 
 /// Writes a scenario file, unless it could not be loaded again.

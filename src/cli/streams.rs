@@ -57,12 +57,21 @@ impl<'a> Streams<'a> {
     }
 
     pub(crate) fn print(&mut self, text: &str) -> io::Result<()> {
-        self.out.write_all(self.consent.given.for_terminal(text).as_bytes())
+        self.out.write_all(self.consent.given.for_terminal(text).as_bytes()).map_err(of_output)
+    }
+
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
+        self.out.flush().map_err(of_output).and_then(|()| self.err.flush())
     }
 
     pub(crate) fn eprint(&mut self, text: &str) -> io::Result<()> {
         self.err.write_all(self.consent.given.for_terminal(text).as_bytes())
     }
+}
+
+/// Names standard output in its error, because that may be a file on a full disk.
+fn of_output(error: io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("failed to write to standard output: {error}"))
 }
 
 fn terminal_width() -> usize {

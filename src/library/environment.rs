@@ -1,8 +1,10 @@
 //! The test's name, its seeds, its regression file and its log.
 
 use std::ops::{Bound, RangeBounds, RangeInclusive};
-use std::{env, fmt, fs, io::Write as _, path::PathBuf, sync::Once, thread};
+use std::path::{Path, PathBuf};
+use std::{env, fmt, fs, io, sync::Once, thread};
 
+use retrial_scenario::{decode, read_bytes, replace_file};
 use tracing_subscriber::{EnvFilter, fmt::format::Writer};
 
 /// Prepares the process for trials.
@@ -72,6 +74,13 @@ fn selected() -> Option<RangeInclusive<u64>> {
     }))
 }
 
+/// Returns the text of a regression file, which is empty if there is none.
+fn read_regressions(file: &Path) -> Result<String, String> {
+    const MAX_BYTES: u64 = 1 << 20;
+    let bytes = if file.exists() { read_bytes(file, MAX_BYTES)? } else { Vec::new() };
+    decode(file, &bytes).map_err(|error| error.to_string())
+}
+
 /// The test that runs on this thread.
 pub(super) struct Test {
     /// `None` outside of a test harness, as in a doctest.
@@ -97,7 +106,7 @@ impl Test {
     /// Returns the seeds that have failed before; none if a variable selects the seeds.
     pub fn regressions(&self) -> Vec<u64> {
         let Some(file) = self.file().filter(|_| selected().is_none()) else { return Vec::new() };
-        let text = fs::read_to_string(&file).unwrap_or_default();
+        let text = read_regressions(&file).unwrap_or_else(|why| panic!("{why}"));
         let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
         let seeds = lines.zip(1..).filter(|(line, _)| !line.is_empty()).map(|(line, number)| {
             line.parse().unwrap_or_else(|_| {
@@ -120,7 +129,7 @@ impl Test {
     pub fn fail(&self, seed: u64, report: &str) -> ! {
         let saved = self.file().map(|file| {
             let save = || {
-                let known = fs::read_to_string(&file).unwrap_or_default();
+                let known = read_regressions(&file).map_err(io::Error::other)?;
                 if known
                     .lines()
                     .any(|line| line.split_whitespace().next() == Some(&seed.to_string()))
@@ -129,10 +138,7 @@ impl Test {
                 }
                 file.parent().map_or(Ok(()), fs::create_dir_all)?;
                 let separator = if known.is_empty() || known.ends_with('\n') { "" } else { "\n" };
-                writeln!(
-                    fs::File::options().append(true).create(true).open(&file)?,
-                    "{separator}{seed}"
-                )
+                replace_file(&file, format!("{known}{separator}{seed}\n").as_bytes())
             };
             match save() {
                 Ok(()) => format!("saved in   {}\n", file.display()),
