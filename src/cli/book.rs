@@ -28,6 +28,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
     };
     lessons.iter_mut().try_for_each(|lesson| streams.consent.admit_all(&mut lesson.scenario))?;
+    streams.consent.require_effect(lessons.iter().map(|lesson| &lesson.scenario.plan))?;
     let mut chinese = Catalogue::chinese();
     if args.lessons.iter().any(|it| lessons::is_directory(it) || lessons::find(it).is_some()) {
         chinese.add(lessons::CHINESE).map_err(anyhow::Error::msg)?;

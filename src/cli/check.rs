@@ -267,7 +267,7 @@ fn plan(
     let mut plan = Arc::clone(scenarios::plan_of(&scenario, variant)?);
     let text = to_toml(&plan);
     streams.consent.admit(&mut plan)?;
-    streams.eprint(&streams.consent.unused(&[&plan]))?;
+    streams.consent.require_effect([&plan])?;
     let mut plan = Arc::unwrap_or_clone(plan);
     plan.run.seed = args.seed.unwrap_or(plan.run.seed);
     Ok((plan, scenario.accepted, text))

@@ -61,6 +61,10 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
     };
     let mut pairs = file_trials(args, &loaded)?;
     pairs.iter_mut().try_for_each(|pair| streams.consent.admit(&mut pair.job.plan))?;
+    streams.consent.require_effect(pairs.iter().map(|pair| &pair.job.plan))?;
+    if args.out.is_some() && campaigns.is_empty() {
+        bail!("--out has no effect, because only the plans of campaigns are written");
+    }
     pairs.extend(generated_trials(args, &campaigns)?);
     if pairs.len() > MAX_TRIALS {
         bail!("too many trials for one comparison: at most {MAX_TRIALS} are allowed");

@@ -51,6 +51,10 @@ impl Consent {
         if plan.has_programs() {
             let mut variables = Variables::new(&self.given.values);
             variables.resolve(Arc::make_mut(plan)).map_err(anyhow::Error::msg)?;
+            // A trace has to repeat.
+            if self.command != "replay" {
+                variables.pass_to_programs(&self.given.of_env, Arc::make_mut(plan));
+            }
             if variables.used().next().is_some() {
                 secrets::add(
                     variables.used(),
@@ -61,19 +65,32 @@ impl Consent {
         Ok(())
     }
 
-    /// Returns a warning for each `--env` that has no effect on these admitted plans.
-    pub(super) fn unused(&self, plans: &[&Plan]) -> String {
-        let resolved = || plans.iter().flat_map(|it| &it.resolved);
-        let unused = self
-            .given
-            .of_env
-            .iter()
-            .filter(|name| !resolved().any(|it| it.written.contains(&format!(":{name}}}"))));
-        unused
-            .map(|it| {
-                format!("warning: --env {it} has no effect: the scenario has no ${{env:{it}}}\n")
-            })
-            .collect()
+    /// Fails if `--env` or `--kafka` has an effect on none of these admitted plans.
+    pub(super) fn require_effect<'p>(
+        &self,
+        plans: impl IntoIterator<Item = &'p Arc<Plan>>,
+    ) -> anyhow::Result<()> {
+        let plans = Vec::from_iter(plans);
+        for name in &self.given.of_env {
+            if !plans.iter().any(|plan| Variables::is_used(name, plan)) {
+                let why = match &*self.command {
+                    "replay" => "the trace does not refer to that variable",
+                    _ => "no producer and no group is a real program",
+                };
+                bail!("--env {name} has no effect, because {why}");
+            }
+        }
+        // The other commands select the release, and these only allow it.
+        let only_allows = ["check", "shrink", "replay"].contains(&&*self.command);
+        if let Some(release) = self.kafka.as_ref().filter(|_| only_allows)
+            && plans.iter().all(|plan| plan.run.apache_kafka != self.kafka)
+        {
+            bail!(
+                "--kafka {release} has no effect, because it only allows a scenario whose `run.apache-kafka` names that release\n  \
+                 = help: leave it out, or set that key"
+            );
+        }
+        Ok(())
     }
 
     /// Fails if the plan needs a permission that was not given, or something that this host lacks.

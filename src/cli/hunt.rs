@@ -40,6 +40,7 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
         return Ok(Exit::AsExpected);
     }
     if !args.merge.is_empty() {
+        streams.consent.require_effect([])?;
         let journal = HuntJournal::merged(&args.merge)?;
         return print_summary(&journal, args, streams);
     }
@@ -92,10 +93,12 @@ fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Searc
         names.extend(general_campaigns().into_iter().map(|campaign| campaign.name));
     }
     let mut targets: Vec<SearchSpace> = Vec::new();
+    let mut plans = Vec::new();
     for name in names {
         let space = if Path::new(name).is_file() || lessons::is_name(name.as_ref()) {
             let plan =
                 scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref(), streams)?;
+            plans.push(plan.clone());
             SearchSpace::of_file(name, plan)
         } else {
             SearchSpace::named(name, &args.overrides)?.on(args.kafka.clone())
@@ -104,6 +107,17 @@ fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Searc
             bail!("`{}` is named twice", space.name);
         }
         targets.push(space);
+    }
+    // The command that repeats a finding has one seed, and the flags that its hunt had for other targets.
+    if args.seeds.as_ref().is_some_and(|seeds| seeds.0.start() == seeds.0.end()) {
+        return Ok(targets);
+    }
+    streams.consent.require_effect(&plans)?;
+    if args.variant.is_some() && plans.is_empty() {
+        bail!("--variant has no effect, because only scenario files have variants");
+    }
+    if args.variations > 1 && plans.len() == targets.len() {
+        bail!("--variations has no effect, because only the plans of campaigns are varied");
     }
     Ok(targets)
 }

@@ -19,6 +19,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
         located.with_context(|| format!("failed to replay {}", args.file.display()))?;
         streams.consent.admit(&mut recording.plan)?;
     }
+    streams.consent.require_effect(recordings.iter().map(|recording| &recording.plan))?;
     let layout = streams.layout();
     let began = std::time::Instant::now();
     let mut exit = Exit::AsExpected;

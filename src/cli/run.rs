@@ -10,7 +10,7 @@ use retrial_report::{
     BASE, Notices, RELEASE, Tally, Tone, closing, count, difference, fit, logs, trial_page,
     variant_line, write_trace,
 };
-use retrial_scenario::Problems;
+use retrial_scenario::{Problems, Variables};
 use retrial_verdicts::Trial;
 
 use super::args::{Run, Seeds};
@@ -114,8 +114,11 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         use_seeds_of_files(args, &loaded, &mut cases, streams)?;
     }
     cases.iter_mut().try_for_each(|case| streams.consent.admit(&mut case.plan))?;
-    let plans: Vec<_> = cases.iter().map(|case| &*case.plan).collect();
-    streams.eprint(&streams.consent.unused(&plans))?;
+    streams.consent.require_effect(cases.iter().map(|case| &case.plan))?;
+    // The command that repeats a case must not be refused.
+    for Case { origin, plan, .. } in &mut cases {
+        origin.env.retain(|name| Variables::is_used(name, plan));
+    }
     if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_broker_bugs()) {
         streams.eprint("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
     }
@@ -144,12 +147,20 @@ fn use_seeds_of_files(
     let mut left_out = 0;
     for Loaded { scenario, origin } in loaded {
         let (file, seeds, own) = (&origin.file, &scenario.seeds, scenario.plan.run.seed);
-        if *seeds == (own..=own) || (is_one_file(args) && scenario.exercise.is_none()) {
+        if *seeds == (own..=own) {
             continue;
         }
         // Retrial's own tests run the thousands of trials of its lessons.
         let is_lesson = scenario.exercise.is_none() && lessons::is_name(Path::new(file));
-        if is_lesson || (args.trace.is_some() && !is_full_report(args)) {
+        if is_one_file(args) && scenario.exercise.is_none() {
+            let (first, last) = seeds.clone().into_inner();
+            // A lesson is read in one trial.
+            if scenario.teaches.is_empty() {
+                streams.eprint(&format!(
+                    "note: one file runs one seed. For its run.seeds, pass --seeds {first}..={last}\n"
+                ))?;
+            }
+        } else if is_lesson || (args.trace.is_some() && !is_full_report(args)) {
             left_out += 1;
         } else {
             let of_file = cases.iter_mut().filter(|case| case.origin.file == *file);

@@ -186,12 +186,11 @@ pub(super) fn load_plan(
     file: &Path,
     overrides: &[String],
     variant: Option<&str>,
-    streams: &mut Streams,
+    streams: &Streams,
 ) -> anyhow::Result<Arc<Plan>> {
     let scenario = load_one(file, overrides)?.map_err(|problems| anyhow!("\n{problems}"))?;
     let mut plan = Arc::clone(plan_of(&scenario, variant)?);
     streams.consent.admit(&mut plan)?;
-    streams.eprint(&streams.consent.unused(&[&plan]))?;
     Ok(plan)
 }
 

@@ -17,6 +17,7 @@ use super::{
 /// Runs the trial that the command line names, and returns its first anomaly.
 fn failing(args: &Shrink, streams: &mut Streams) -> anyhow::Result<(Job, Trial, Find)> {
     let plan = scenarios::load_plan(&args.file, &args.overrides, args.variant.as_deref(), streams)?;
+    streams.consent.require_effect([&plan])?;
     let job = Job { seed: args.seed.unwrap_or(plan.run.seed), plan, variant: None };
     let trial = job.run();
     streams.eprint(&Notices::of(&trial).lines("warning: "))?;

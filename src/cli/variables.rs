@@ -53,7 +53,11 @@ impl Given {
             Subcommands::Run(run) => &mut run.overrides,
             Subcommands::Hunt(hunt) => &mut hunt.overrides,
             Subcommands::Shrink(shrink) => &mut shrink.overrides,
-            _ => return Ok(given),
+            Subcommands::Replay(_) | Subcommands::Compare(_) | Subcommands::Book(_) => {
+                return Ok(given);
+            }
+            _ if given.of_env.is_empty() => return Ok(given),
+            _ => bail!("--env has no effect, because this command runs no real program"),
         };
         for set in overrides {
             if let Some(changed) = given.without_secrets(set) {

@@ -64,10 +64,49 @@ fn an_ordinary_value_is_only_in_the_command_on_the_terminal() {
 #[test]
 fn a_secret_of_an_override_becomes_a_reference() {
     let (_dir, file) = printing("");
-    let (_, out, err) =
-        retrial(&["run", &file, "--logs", "--set=producers.p.env.X=made-up-333333", "--env=Y=1"]);
+    let out = output_of(&["run", &file, "--logs", "--set=producers.p.env.X=made-up-333333"]);
     assert_has(&out, &["got *** of 14", "${env:X}", "--env X\n"]);
-    assert_has(&err, &["--env Y has no effect"]);
+}
+
+#[test]
+fn a_variable_to_which_the_scenario_does_not_refer_goes_to_its_programs() {
+    let (dir, file) = printing("own");
+    let trace = dir.path().join("t").display().to_string();
+    assert_has(
+        &output_of(&["run", &file, "--logs", "--env=X=other", "--trace", &trace]),
+        &["got other of 5"],
+    );
+    assert_has(&output_of(&["replay", &trace, "--env=X=other"]), &["the same trace again"]);
+    assert_has(
+        &retrial(&["replay", &trace, "--env=X=other", "--env=Y=1"]).2,
+        &["--env Y has no effect"],
+    );
+}
+
+#[test]
+fn a_flag_without_an_effect_is_refused() {
+    let (_dir, file) = printing("");
+    for (command, flag) in [
+        (&["run", "1"][..], "--env=X=1"),
+        (&["shrink", "1"], "--env=X=1"),
+        (&["hunt", "--seeds=0..2"], "--env=X=1"),
+        (&["lint", &file], "--env=X=1"),
+        (&["shrink", &file], "--kafka=4.4.0"),
+        (&["check", &file], "--kafka=4.4.0"),
+        (&["hunt", "--seeds=0..2"], "--variant=a"),
+        (&["hunt", "--seeds=0..2", &file], "--variations=2"),
+        (&["hunt", "--merge=journal.json"], "--shard=0/2"),
+        (&["check", "--write", &file], "--only=kill"),
+        (&["check", "--service=a=true"], "--variant=a"),
+    ] {
+        let (exit, _, error) = retrial(&[command, &[flag]].concat());
+        assert_eq!(exit, Exit::BadInput, "{command:?}");
+        assert_has(&error, &[flag.split('=').next().unwrap()]);
+        assert!(
+            error.contains("has no effect") || error.contains("cannot be used with"),
+            "{error}"
+        );
+    }
 }
 
 #[test]
