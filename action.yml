@@ -29,37 +29,47 @@ outputs:
 runs:
   using: composite
   steps:
+    # The runner's Python may be too old for the script. PATH stays as it is, because the program under test runs with the job's Python.
+    - id: python
+      uses: actions/setup-python@v7
+      with:
+        python-version: "3.15"
+        update-environment: false
     - id: source
       if: inputs.from == ''
       shell: bash
-      run: python3 -B "$GITHUB_ACTION_PATH/packaging/action/action.py" key
+      run: '"$ACTION_PYTHON" -IB "$GITHUB_ACTION_PATH/packaging/action/action.py" key'
+      env:
+        ACTION_PYTHON: ${{ steps.python.outputs.python-path }}
     - id: cache
       if: inputs.from == ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v6
       with:
         path: ${{ runner.temp }}/retrial/bin
         key: ${{ steps.source.outputs.key }}
     - id: install
       shell: bash
-      run: python3 -B "$GITHUB_ACTION_PATH/packaging/action/action.py" install
+      run: '"$ACTION_PYTHON" -IB "$GITHUB_ACTION_PATH/packaging/action/action.py" install'
       env:
+        ACTION_PYTHON: ${{ steps.python.outputs.python-path }}
         INPUT_FROM: ${{ inputs.from }}
         CACHE_HIT: ${{ steps.cache.outputs.cache-hit }}
     # actions/cache itself would save nothing after a failed check.
     - if: inputs.from == '' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v6
       with:
         path: ${{ runner.temp }}/retrial/bin
         key: ${{ steps.source.outputs.key }}
     - id: check
       shell: bash
-      run: python3 -B "$GITHUB_ACTION_PATH/packaging/action/action.py" check
+      run: '"$ACTION_PYTHON" -IB "$GITHUB_ACTION_PATH/packaging/action/action.py" check'
       working-directory: ${{ inputs.working-directory }}
       env:
+        ACTION_PYTHON: ${{ steps.python.outputs.python-path }}
         INPUT_ARGS: ${{ inputs.args }}
         INPUT_ARTIFACT: ${{ inputs.artifact }}
     - if: always() && inputs.artifact != '' && steps.check.outputs.results != ''
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ inputs.artifact }}
         path: ${{ steps.check.outputs.results }}

@@ -24,7 +24,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: Name the commit for --version
         run: echo "RETRIAL_COMMIT=$(git log -1 --abbrev=8 --format='%h %cs')" >>"$GITHUB_ENV"
       # On Linux this builds in a manylinux container, so the binary runs with glibc 2.28 and newer.
@@ -34,6 +34,10 @@ jobs:
           manylinux: "2_28"
           docker-options: --env RETRIAL_COMMIT
           args: --release --out wheels
+      # The wheel requires a newer Python than the runners have.
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - name: Check the wheel and pack its binary
         run: .ci/package wheels/*.whl ${{ matrix.target }} dist
       - name: Run the action with the archive
@@ -42,7 +46,7 @@ jobs:
           from: dist/*.tar.gz
           args: examples/quickstart.scenario.toml --only kill --pairs 0
           artifact: check-of-${{ matrix.runner }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist-${{ matrix.target }}
           path: dist
@@ -55,7 +59,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           pattern: dist-*
           merge-multiple: true

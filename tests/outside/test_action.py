@@ -1,9 +1,11 @@
 """Runs the scripts of action.yml with the variables and files that a runner provides."""
 
+import itertools
 import os
 import re
 import shutil
 import subprocess
+import sys
 import tarfile
 import zipfile
 from pathlib import Path
@@ -31,6 +33,7 @@ class Job:
     def step(self, name, inputs, cache_hit=""):
         values = {f"inputs.{key}": inputs.get(key, it.get("default")) for key, it in ACTION["inputs"].items()}
         values["steps.cache.outputs.cache-hit"] = cache_hit
+        values["steps.python.outputs.python-path"] = sys.executable
 
         def expand(text):
             return re.sub(r"\$\{\{ (\S+) }}", lambda it: values[it[1]], text)
@@ -84,6 +87,21 @@ def test_the_line_of_a_finding_is_annotated(job, monkeypatch):
     monkeypatch.setenv("GITHUB_WORKSPACE", str(job.home.parent))
     assert job.check(f"{CHECK} --expect exactly-once", "located") == (1, "fail")
     assert re.search(f"::error title=billing duplicates work[^:]*,file={job.home.name}/a%2Cb.py,line=7::.*%0A.*50%25", job.log)
+
+
+def test_the_script_has_its_own_python_and_the_program_has_that_of_the_job(job):
+    setup = ACTION["runs"]["steps"][0]
+    assert (setup["id"], setup["with"]["update-environment"]) == ("python", False) and setup["uses"].startswith("actions/setup-python@")
+    job.script("python3", "echo the Python of the job; exit 1")
+    assert job.step("source", {}) == 0 and job.check(CHECK) == (0, "pass")
+    job.script("starter", '[ "$1" = --version ] || python3')
+    assert job.check(CHECK, "starter") == (1, "error") and "the Python of the job" in job.log
+
+
+def test_a_release_has_its_python_before_it_installs_the_wheel():
+    steps = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())["jobs"]["build"]["steps"]
+    before = itertools.takewhile(lambda it: ".ci/package" not in it.get("run", ""), steps)
+    assert [it["with"] for it in before if "setup-python" in it.get("uses", "")] == [{"python-version-file": ".python-version"}]
 
 
 def test_success_without_a_report_fails(job):
