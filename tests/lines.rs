@@ -157,7 +157,15 @@ fn a_check_names_an_early_commit_in_json_and_in_sarif() {
     let sarif: Value = serde_json::from_str(&project.read("out/report.sarif")).unwrap();
     let place = &sarif["runs"][0]["results"][0]["locations"][0]["physicalLocation"];
     assert!(place["artifactLocation"]["uri"].as_str().unwrap().ends_with("billing.py"), "{sarif}");
-    assert_eq!(place["region"]["startLine"], line);
+    let region = &place["region"];
+    assert_eq!([&region["startLine"], &region["endLine"]], [line, line]);
+    let [start, end] =
+        ["startColumn", "endColumn"].map(|it| region[it].as_u64().unwrap() as usize - 1);
+    let source = project.read("billing.py");
+    assert_eq!(
+        region["snippet"]["text"],
+        source.lines().nth(line as usize - 1).unwrap()[start..end]
+    );
 }
 
 #[test]

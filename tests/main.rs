@@ -35,6 +35,7 @@ mod oracle;
 mod outputs;
 mod outside;
 mod programs;
+mod sarif;
 mod search;
 mod serve;
 mod servers;

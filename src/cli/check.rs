@@ -32,7 +32,7 @@ use super::{
     page::{RecordedRun, run_one},
     results::{JSON, Programs, Results, file_stem},
     review::Pending,
-    sarif::sarif,
+    sarif::{sarif, source},
     scenarios::{self, DRAFT_HEADER, SUFFIX},
     secrets,
     streams::{Destination, Streams},
@@ -89,6 +89,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
                     args,
                     limits: &limits,
                     programs: Programs::here(),
+                    source: None,
                     shard: None,
                     pending: Pending::default(),
                     announced: RefCell::default(),
@@ -110,6 +111,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         args,
         limits: &limits,
         programs: Programs::of(&plan),
+        source: source(args),
         shard: shard(&text, plan.run.seed, &options),
         pending: pending(args, found.as_ref(), text, &streams.consent.given),
         announced: RefCell::default(),
@@ -405,6 +407,7 @@ struct Session<'s> {
     args: &'s Check,
     limits: &'s Limits,
     programs: Programs,
+    source: Option<String>,
     shard: Option<Shard>,
     /// It has no questions.
     pending: Pending,
@@ -459,7 +462,7 @@ impl Session<'_> {
     fn report(&self, outcome: &Outcome, is_interrupted: bool) -> CheckReport {
         let shard =
             self.shard.clone().map(|shard| Shard { reference: outcome.reference.clone(), ..shard });
-        CheckReport { shard, ..outcome.report(is_interrupted) }
+        CheckReport { source: self.source.clone(), shard, ..outcome.report(is_interrupted) }
     }
 
     /// Saves and prints the report of a check that has ended or has been stopped.

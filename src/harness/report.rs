@@ -45,6 +45,10 @@ pub struct CheckReport {
     pub warnings: Vec<String>,
     /// The path of the HTML page, if one was written.
     pub page: Option<String>,
+    /// The file that stands for what was checked: the scenario, or else the program's script or build file. Its path is like that
+    /// of [`Code::file`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
     /// Set if it is the report of one shard, for `retrial merge`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<Shard>,

@@ -161,6 +161,7 @@ impl Outcome {
             notes: self.notes().collect(),
             warnings: self.notices.sentences().collect(),
             page: None,
+            source: None,
             shard: None,
         };
         let columns = report.matrix.columns.iter_mut().filter(|column| column.output.is_some());
