@@ -8,8 +8,9 @@ use crate::clients::environment::python;
 fn assert_prints(arguments: &str, code: i32, text: &str) {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/services");
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    for file in ["services.scenario.toml", "worker.py", "apis.scenario.toml", "apis.py"] {
-        fs::copy(fixtures.join(file), directory.path().join(file)).unwrap();
+    for file in fs::read_dir(fixtures).unwrap().map(Result::unwrap).filter(|it| it.path().is_file())
+    {
+        fs::copy(file.path(), directory.path().join(file.file_name())).unwrap();
     }
     let path = format!("{}:{}", python().parent().unwrap().display(), env::var("PATH").unwrap());
     let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
@@ -53,4 +54,23 @@ fn the_records_in_an_object_count_whatever_its_batch_and_its_key() {
 #[ignore = "needs Python"]
 fn clients_get_the_real_responses_or_else_the_trial_has_no_verdict() {
     assert_prints("run apis.scenario.toml", 2, r#"does not simulate the query {"fuzzy""#);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn elasticsearch_responds_as_the_version_that_it_claims() {
+    for product in ["7", "8", "9", "opensearch"] {
+        let run = format!("run rules.scenario.toml --variant {product} --logs");
+        assert_prints(&run, 0, &format!("all responses are those of {product}"));
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn s3_has_its_limits_and_checks_its_digests() {
+    assert_prints(
+        "run rules.scenario.toml --variant base --logs",
+        0,
+        "all responses are those of S3",
+    );
 }

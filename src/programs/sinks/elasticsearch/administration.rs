@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::json::{Reply, list, members, merge, shards, text};
-use super::store::{Index, Store, is_selected};
-use super::writes::report_removal;
+use super::json::{Reply, illegal, list, members, merge, parse, shards, text};
+use super::store::{Index, Store, is_one_name, is_selected};
+use super::{node::Product, settings, writes::report_removal};
 use crate::http::{Call, Failure};
 
 fn acknowledged() -> Reply {
@@ -12,14 +12,9 @@ fn acknowledged() -> Reply {
 }
 
 /// Executes a request for `api` below the path of `index`, which may be empty.
-pub(super) fn execute(
-    store: &mut Store,
-    index: &str,
-    api: &[&str],
-    body: &Value,
-    call: &mut Call<'_>,
-) -> Reply {
-    let request = call.request;
+pub(super) fn execute(store: &mut Store, index: &str, api: &[&str], call: &mut Call<'_>) -> Reply {
+    let (request, product) = (call.request, Product::expected_by(call.request));
+    let body = || parse(&request.body, product.bad_definition());
     match (request.method(), api) {
         (
             method,
@@ -32,12 +27,21 @@ pub(super) fn execute(
         | (method, ["_plugins", kind @ "_ism", "policies", name @ ..])
             if name.len() < 2 =>
         {
-            resource(store, method, kind, &name.concat(), body)
+            resource(store, method, kind, &name.concat(), &body()?, product)
         }
-        ("PUT", []) => create(store, index, body),
-        ("PUT", ["_data_stream", name]) => create(store, name, body),
+        ("PUT", []) => create(store, index, &body()?, call.now),
+        ("PUT", ["_data_stream", name]) => create(store, name, &body()?, call.now),
         ("GET" | "HEAD", []) => describe(store, index, |it| it.definition.clone()),
         ("DELETE", []) => {
+            // That is the default of `action.destructive_requires_name`.
+            if matches!(product, Product::Elasticsearch(8..)) && !is_one_name(index) {
+                return Err(illegal("Wildcard expressions or all indices are not allowed"));
+            }
+            if let Some(alias) = index.split(',').find(|it| store.is_alias(it)) {
+                return Err(illegal(&format!(
+                    "The provided expression [{alias}] matches an alias, specify the corresponding concrete indices instead."
+                )));
+            }
             if request.parameter("ignore_unavailable").is_none_or(|it| it == "false") {
                 describe(store, index, |_| Value::Null)?;
             }
@@ -52,7 +56,14 @@ pub(super) fn execute(
             if matches!(method, "GET" | "HEAD") {
                 return describe(store, index, |it| json!({ part: it.definition[part] }));
             }
-            change(store, index, |it| it.define(&json!({ part: body.get(part).unwrap_or(body) })))
+            let body = if part == "settings" {
+                parse(&request.body, product.bad_request())?
+            } else {
+                body()?
+            };
+            let definition = json!({ part: body.get(part).unwrap_or(&body) });
+            settings::validate(&definition)?;
+            change(store, index, |it| it.define(&definition, call.now))
         }
         (_, [api @ ("_refresh" | "_flush" | "_forcemerge")]) => {
             for name in store.select(index).iter().filter(|_| *api == "_refresh") {
@@ -67,9 +78,9 @@ pub(super) fn execute(
             aliases(store, index, &name.concat())
         }
         (method, ["_alias" | "_aliases", name]) => {
-            set_alias(store, index, name, (method != "DELETE").then_some(body))
+            set_alias(store, index, name, (method != "DELETE").then_some(&body()?))
         }
-        ("POST", ["_aliases"]) => update_aliases(store, body),
+        ("POST", ["_aliases"]) => update_aliases(store, &body()?),
         ("GET", ["_cat", "indices", name @ ..]) => {
             let all = store.select(&name.concat()).into_iter();
             let row = |it| json!({ "health": "green", "status": "open", "index": it });
@@ -84,16 +95,21 @@ pub(super) fn execute(
     }
 }
 
-fn is_one_name(patterns: &str) -> bool {
-    !matches!(patterns, "" | "_all") && !patterns.contains('*')
-}
-
-fn create(store: &mut Store, name: &str, definition: &Value) -> Reply {
-    if !store.select(name).is_empty() {
+fn create(store: &mut Store, name: &str, definition: &Value, now: i64) -> Reply {
+    let is_part = |it: &str| matches!(it, "aliases" | "mappings" | "settings");
+    if let Some((key, _)) = members(definition).find(|(key, _)| !is_part(key)) {
+        return Err(Failure::Error(
+            400,
+            "parse_exception",
+            format!("unknown key [{key}] for create index"),
+        ));
+    }
+    settings::validate(definition)?;
+    if store.indices.contains_key(name) {
         let why = format!("index [{name}] already exists");
         return Err(Failure::Error(400, "resource_already_exists_exception", why));
     }
-    store.open(name)?.define(definition);
+    store.open(name)?.define(definition, now);
     Ok((200, json!({ "acknowledged": true, "shards_acknowledged": true, "index": name })))
 }
 
@@ -133,6 +149,11 @@ fn aliases(store: &Store, index: &str, names: &str) -> Reply {
 
 /// Adds an alias, or without options removes it.
 fn set_alias(store: &mut Store, index: &str, name: &str, options: Option<&Value>) -> Reply {
+    if options.is_some() && store.indices.contains_key(name) {
+        let why =
+            format!("Invalid alias name [{name}]: an index exists with the same name as the alias");
+        return Err(Failure::Error(400, "invalid_alias_name_exception", why));
+    }
     change(store, index, |index| {
         let Some(all) = index.definition["aliases"].as_object_mut() else { return };
         all.retain(|own, _| !is_selected(name, own));
@@ -160,8 +181,23 @@ fn update_aliases(store: &mut Store, body: &Value) -> Reply {
 }
 
 /// Stores, returns or removes a template, a policy, a pipeline or a script.
-fn resource(store: &mut Store, method: &str, kind: &str, name: &str, body: &Value) -> Reply {
+fn resource(
+    store: &mut Store,
+    method: &str,
+    kind: &str,
+    name: &str,
+    body: &Value,
+    product: Product,
+) -> Reply {
     if matches!(method, "PUT" | "POST") {
+        settings::validate(body.get("template").unwrap_or(body)).map_err(|error| match error {
+            Failure::Error(status, _, why)
+                if kind == "_index_template" && product != Product::OpenSearch =>
+            {
+                Failure::Error(status, "invalid_index_template_exception", why)
+            }
+            other => other,
+        })?;
         // Pipelines do not run. That changes a verdict only if one decides which documents there are.
         if kind == "_ingest"
             && ["\"_id\"", "ctx._id", "\"drop\""].iter().any(|it| body.to_string().contains(it))
@@ -184,11 +220,7 @@ fn resource(store: &mut Store, method: &str, kind: &str, name: &str, body: &Valu
     let found = store.resources.iter().filter(|(key, _)| is_meant(key));
     let mut found: Vec<_> = found.map(|((_, name), it)| (name.clone(), it.clone())).collect();
     if found.is_empty() && is_one_name(name) {
-        return Err(Failure::Error(
-            404,
-            "resource_not_found_exception",
-            format!("[{name}] not found"),
-        ));
+        return missing_resource(method, kind, name, product);
     }
     if method == "DELETE" {
         store.resources.retain(|key, _| !is_meant(key));
@@ -204,4 +236,17 @@ fn resource(store: &mut Store, method: &str, kind: &str, name: &str, body: &Valu
         _ => found.into_iter().collect(),
     };
     Ok((200, body))
+}
+
+fn missing_resource(method: &str, kind: &str, name: &str, product: Product) -> Reply {
+    let code = match (method, kind) {
+        ("DELETE", "_template" | "_index_template") => "index_template_missing_exception",
+        ("DELETE", "_component_template") if product == Product::OpenSearch => {
+            "index_template_missing_exception"
+        }
+        ("GET", "_template" | "_ingest") => return Ok((404, json!({}))),
+        ("GET", "_scripts") => return Ok((404, json!({ "_id": name, "found": false }))),
+        _ => "resource_not_found_exception",
+    };
+    Err(Failure::Error(404, code, format!("[{name}] not found")))
 }

@@ -2,10 +2,13 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `node` | what clients ask at their start: the version, the health and the nodes |
+//! | `node` | the version that a client gets, and what it asks at its start |
 //! | `store` | indices, aliases, templates and documents |
+//! | `settings` | the settings of an index that have an effect |
 //! | `administration` | the APIs for indices, aliases and templates |
 //! | `writes` | index, create, update and delete, alone and in bulk |
+//! | `operation` | one write and its options |
+//! | `validation` | the rules for a write and its document |
 //! | `reads` | get, search, and the writes that select by a query |
 //! | `query`, `script` | the parts of the query language and of Painless that are evaluated |
 //! | `json` | request bodies and errors |
@@ -13,10 +16,13 @@
 mod administration;
 mod json;
 mod node;
+mod operation;
 mod query;
 mod reads;
 mod script;
+mod settings;
 mod store;
+mod validation;
 mod writes;
 
 use std::sync::Arc;
@@ -25,7 +31,7 @@ use retrial_env::Lock;
 use retrial_plan::ServiceKind;
 use serde_json::json;
 
-use self::json::{Reply, illegal, injected, parse};
+use self::json::{Reply, illegal, injected};
 use self::{node::Product, store::Store};
 use crate::content::decompress;
 use crate::http::{Api, Call, Failure, HttpServer, Request, Response, unescape};
@@ -44,9 +50,15 @@ pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
     })
 }
 
-/// Returns the segments of a request's path. One with a mapping type, which version 7 still accepts, gets the current form.
+/// Returns the segments of a request's path.
 fn segments(request: &Request) -> Vec<String> {
-    let all: Vec<_> = request.path().split('/').filter(|it| !it.is_empty()).collect();
+    request.path().split('/').filter(|it| !it.is_empty()).map(unescape).collect()
+}
+
+/// Returns those segments in the current form, also if they have a mapping type.
+fn typeless(request: &Request) -> Vec<String> {
+    let all = segments(request);
+    let all: Vec<_> = all.iter().map(String::as_str).collect();
     let is_type = |it: &str| it == "_doc" || !it.starts_with('_');
     let current = match all[..] {
         [index, kind, ref rest @ ..] if !index.starts_with('_') && is_type(kind) => match *rest {
@@ -56,12 +68,19 @@ fn segments(request: &Request) -> Vec<String> {
         },
         _ => all,
     };
-    current.into_iter().map(unescape).collect()
+    current.into_iter().map(str::to_owned).collect()
+}
+
+/// Returns the response to a method and a path that no API has. Its error is only a text.
+fn unrouted(status: u16, request: &Request) -> Reply {
+    let what = if status == 405 { "Incorrect HTTP method" } else { "no handler found" };
+    let why = format!("{what} for uri [{}] and method [{}]", request.target(), request.method());
+    Ok((status, json!({ "error": why, "status": status })))
 }
 
 impl Api for Elasticsearch {
     fn name(&self, service: &Service, request: &Request) -> Arc<str> {
-        match &segments(request)[..] {
+        match &typeless(request)[..] {
             [.., last] if last == "_bulk" => format!("POST {}/_bulk", service.name).into(),
             [index, api, ..] if matches!(&**api, "_doc" | "_create" | "_update" | "_source") => {
                 format!("{} {}", request.method(), self.0.lock().destination(index)).into()
@@ -77,13 +96,13 @@ impl Api for Elasticsearch {
     }
 
     fn execute(&self, call: &mut Call<'_>) -> Result<Response, Failure> {
-        let path = segments(call.request);
+        let path = typeless(call.request);
         let path: Vec<_> = path.iter().map(String::as_str).collect();
         let mut store = self.0.lock();
         store.advance(call.now);
         let reply = route(&mut store, &path, call);
         if let Some(status) = call.failure {
-            return Err(injected(status));
+            return Err(injected(status, Product::expected_by(call.request)));
         }
         let (status, body) = reply?;
         Ok(match body.as_str() {
@@ -111,7 +130,10 @@ impl Api for Elasticsearch {
 }
 
 fn route(store: &mut Store, path: &[&str], call: &mut Call<'_>) -> Reply {
-    let request = call.request;
+    let (request, product) = (call.request, Product::expected_by(call.request));
+    if !product.has_types() && segments(request) != path {
+        return unrouted(400, request);
+    }
     let (index, api) = match path {
         [index, api @ ..] if !index.starts_with('_') || *index == "_all" => (*index, api),
         api => ("", api),
@@ -119,6 +141,8 @@ fn route(store: &mut Store, path: &[&str], call: &mut Call<'_>) -> Reply {
     // A write that has to fail still reports what it would have written.
     match (request.method(), api) {
         ("POST" | "PUT", ["_bulk"]) => return writes::bulk(store, index, call),
+        ("PUT" | "DELETE", ["_doc"]) => return unrouted(405, request),
+        (_, ["_create" | "_update"]) => return unrouted(400, request),
         (
             method @ ("POST" | "PUT" | "DELETE"),
             [api @ ("_doc" | "_create" | "_update"), id @ ..],
@@ -135,7 +159,7 @@ fn route(store: &mut Store, path: &[&str], call: &mut Call<'_>) -> Reply {
         _ => {}
     }
     if let Some(status) = call.failure {
-        return Err(injected(status));
+        return Err(injected(status, product));
     }
     match api {
         [api @ ("_doc" | "_source"), id] => {
@@ -143,6 +167,10 @@ fn route(store: &mut Store, path: &[&str], call: &mut Call<'_>) -> Reply {
             match document.get_mut("_source") {
                 Some(source) if *api == "_source" => Ok((200, source.take())),
                 Some(_) => Ok((200, document)),
+                None if *api == "_source" => {
+                    let why = format!("Document not found [{index}]/[{id}]");
+                    Err(Failure::Error(404, "resource_not_found_exception", why))
+                }
                 None => Ok((404, document)),
             }
         }
@@ -151,11 +179,7 @@ fn route(store: &mut Store, path: &[&str], call: &mut Call<'_>) -> Reply {
         ["_count"] => reads::count(store, index, request),
         _ => match node::describe(path, call) {
             Some(body) => Ok((200, body)),
-            None => {
-                // Only APIs that are not simulated take a sequence of documents.
-                let body = parse(&request.body).map_err(|_| Failure::unknown_operation())?;
-                administration::execute(store, index, api, &body, call)
-            }
+            None => administration::execute(store, index, api, call),
         },
     }
 }

@@ -1,4 +1,4 @@
-//! What clients ask at their start. Typed clients reject a response that lacks any of these members.
+//! The version that a client gets, and what it asks at its start. Typed clients reject a response that lacks any of these members.
 
 use serde_json::{Value, json};
 
@@ -30,6 +30,43 @@ impl Product {
         Product::Elasticsearch(major.unwrap_or(7))
     }
 
+    /// True if it accepts mapping types.
+    pub fn has_types(self) -> bool {
+        matches!(self, Product::Elasticsearch(..=7))
+    }
+
+    /// Returns the type of the error for a document that cannot be indexed.
+    pub fn bad_document(self) -> &'static str {
+        match self {
+            Product::Elasticsearch(8..) => "document_parsing_exception",
+            _ => "mapper_parsing_exception",
+        }
+    }
+
+    /// Returns the type of the error for a request that is not JSON.
+    pub fn bad_request(self) -> &'static str {
+        match self {
+            Product::Elasticsearch(8..) => "x_content_parse_exception",
+            _ => "json_parse_exception",
+        }
+    }
+
+    /// Returns the type of the error for a definition, such as a mapping, that is not JSON.
+    pub fn bad_definition(self) -> &'static str {
+        match self {
+            Product::Elasticsearch(8..) => self.bad_request(),
+            _ => "parse_exception",
+        }
+    }
+
+    /// Returns the type of the error for a full queue.
+    pub fn overloaded(self) -> &'static str {
+        match self {
+            Product::Elasticsearch(_) => "es_rejected_execution_exception",
+            Product::OpenSearch => "rejected_execution_exception",
+        }
+    }
+
     fn version(self) -> &'static str {
         match self {
             Product::Elasticsearch(..=7) => "7.17.28",
@@ -42,9 +79,9 @@ impl Product {
 
 /// Returns the members that identify a document in a response.
 pub(super) fn identity(index: &str, id: &str, request: &Request) -> Value {
-    match Product::expected_by(request) {
-        Product::Elasticsearch(..=7) => json!({ "_index": index, "_type": "_doc", "_id": id }),
-        _ => json!({ "_index": index, "_id": id }),
+    match Product::expected_by(request).has_types() {
+        true => json!({ "_index": index, "_type": "_doc", "_id": id }),
+        false => json!({ "_index": index, "_id": id }),
     }
 }
 

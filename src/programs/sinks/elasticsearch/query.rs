@@ -5,7 +5,7 @@ use std::{cell::Cell, cmp::Ordering};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 
-use super::json::{list, members, parse, text};
+use super::json::{list, members, text};
 
 /// Dynamic mapping indexes no longer keyword, and the standard analyser splits a longer word.
 const MAX_TERM_BYTES: usize = 255;
@@ -106,7 +106,10 @@ impl Candidate<'_> {
             "exists" => Some(!self.field(body["field"].as_str()?)?.1.is_empty()),
             "bool" => self.matches_all(body),
             "wrapper" => {
-                let inner = parse(&BASE64_STANDARD.decode(body["query"].as_str()?).ok()?).ok();
+                let inner = serde_json::from_slice::<Value>(
+                    &BASE64_STANDARD.decode(body["query"].as_str()?).ok()?,
+                )
+                .ok();
                 // Nested ones would evade the parser's limit on depth.
                 self.matches(&inner.filter(|it| !it.to_string().contains("\"wrapper\":"))?)
             }

@@ -3,20 +3,20 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use retrial_plan::matches_pattern;
 use serde_json::{Value, json};
+use tokio::sync::oneshot;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::json::{illegal, list, members, merge, text};
-use crate::{http::Failure, names::generalise};
+use super::settings::{self, GC_DELETES, REFRESH_INTERVAL};
+use crate::http::{Failure, Wait};
+use crate::names::generalise;
 
-/// The default of `index.refresh_interval`, in milliseconds.
-const REFRESH_INTERVAL: i64 = 1_000;
-
-/// The default of `index.gc_deletes`: how long the version of a deleted document is known, in milliseconds.
-const KEEPS_DELETES: i64 = 60_000;
+const MAX_NAME_BYTES: usize = 255;
 
 /// The default of `cluster.max_shards_per_node`.
 const MAX_INDICES: usize = 1_000;
@@ -38,6 +38,10 @@ pub(super) struct Index {
     /// The documents at the last refresh. A program that searches for duplicates misses the later ones in production too.
     pub searchable: BTreeMap<String, Arc<Document>>,
     unrefreshed: BTreeSet<String>,
+    /// When it was created, or when its refresh interval changed. The periodic refreshes count from then.
+    scheduled: i64,
+    /// The requests that wait for the next refresh. Dropping one of these wakes its request.
+    listeners: Vec<oneshot::Sender<()>>,
     pub next_sequence: u64,
 }
 
@@ -51,11 +55,12 @@ pub(super) struct Document {
 }
 
 impl Store {
-    /// Does the periodic refresh, if one was due since the last request.
+    /// Does the periodic refreshes that were due since the last request.
     pub fn advance(&mut self, now: i64) {
-        if std::mem::replace(&mut self.now, now) / REFRESH_INTERVAL != now / REFRESH_INTERVAL {
-            self.indices.values_mut().for_each(Index::refresh);
-        }
+        let before = std::mem::replace(&mut self.now, now);
+        let due =
+            self.indices.values_mut().filter(|it| it.next_refresh(before) != it.next_refresh(now));
+        due.for_each(Index::refresh);
     }
 
     /// Returns a new id. It depends on the time, so that a contract masks it wherever a program passes it on.
@@ -70,6 +75,10 @@ impl Store {
             is_selected(patterns, name) || index.aliases().any(|it| is_selected(patterns, it.0))
         });
         all.map(|(name, _)| name.clone()).collect()
+    }
+
+    pub fn is_alias(&self, name: &str) -> bool {
+        self.indices.values().any(|it| it.definition["aliases"].get(name).is_some())
     }
 
     /// Returns the one index behind a name, which need not exist.
@@ -93,8 +102,9 @@ impl Store {
     }
 
     pub fn document(&self, index: &str, id: &str) -> Option<Arc<Document>> {
-        let document = self.indices.get(index)?.documents.get(id);
-        document.filter(|it| it.source.is_some() || self.now < it.written + KEEPS_DELETES).cloned()
+        let index = self.indices.get(index)?;
+        let is_known = |it: &Document| self.now - it.written < GC_DELETES.of(&index.definition);
+        index.documents.get(id).filter(|it| it.source.is_some() || is_known(it)).cloned()
     }
 
     pub fn resource(&self, kind: &str, name: &str) -> Option<&Value> {
@@ -103,13 +113,18 @@ impl Store {
 
     /// Returns an index, which is created from the templates if it does not exist.
     pub fn open(&mut self, name: &str) -> Result<&mut Index, Failure> {
-        let mut new = Index::default();
+        let mut new = Index { scheduled: self.now, ..Index::default() };
         if !self.indices.contains_key(name) {
             if name.starts_with('<') {
                 return Err(Failure::Unsupported("date math in the name of an index".into()));
             }
             let is_invalid = |it: char| it.is_uppercase() || "\\/*?\"<>| ,#:".contains(it);
-            if name.is_empty() || name.starts_with(['_', '-', '+']) || name.contains(is_invalid) {
+            if matches!(name, "" | "." | "..")
+                || name.len() > MAX_NAME_BYTES
+                || name.starts_with(['_', '-', '+'])
+                || name.contains(is_invalid)
+                || self.is_alias(name)
+            {
                 let why = format!("Invalid index name [{name}]");
                 return Err(Failure::Error(400, "invalid_index_name_exception", why));
             }
@@ -119,7 +134,7 @@ impl Store {
             let settings = json!({ "number_of_shards": "1", "number_of_replicas": "0" });
             new.definition =
                 json!({ "aliases": {}, "mappings": {}, "settings": { "index": settings } });
-            self.templates(name).into_iter().for_each(|it| new.define(it));
+            self.templates(name).into_iter().for_each(|it| new.define(it, self.now));
         }
         Ok(self.indices.entry(name.to_owned()).or_insert(new))
     }
@@ -147,6 +162,11 @@ impl Store {
     }
 }
 
+/// True unless a list of patterns has a wildcard, or stands for all.
+pub(super) fn is_one_name(patterns: &str) -> bool {
+    !matches!(patterns, "" | "_all") && !patterns.contains('*')
+}
+
 /// True if a name is in a list of patterns. An empty list has all.
 pub(super) fn is_selected(patterns: &str, name: &str) -> bool {
     patterns.split(',').fold(false, |is_in, pattern| match pattern.strip_prefix('-') {
@@ -161,18 +181,39 @@ impl Index {
     }
 
     /// Adds aliases, mappings and settings.
-    pub fn define(&mut self, definition: &Value) {
+    pub fn define(&mut self, definition: &Value, now: i64) {
+        let interval = REFRESH_INTERVAL.of(&self.definition);
         for part in ["aliases", "mappings"].into_iter().filter(|it| definition[*it].is_object()) {
             merge(&mut self.definition[part], &definition[part]);
         }
-        let settings = &definition["settings"];
-        for (name, value) in
-            members(settings).filter(|it| it.0 != "index").chain(members(&settings["index"]))
-        {
-            let is_scalar = value.is_number() || value.is_boolean();
-            self.definition["settings"]["index"][name.trim_start_matches("index.")] =
-                if is_scalar { text(value).into() } else { value.clone() };
+        for (name, value) in settings::given(definition) {
+            let all = &mut self.definition["settings"]["index"];
+            match value {
+                Value::Null => _ = all.as_object_mut().map(|it| it.remove(name)),
+                Value::Number(_) | Value::Bool(_) => all[name] = text(value).into(),
+                _ => all[name] = value.clone(),
+            }
         }
+        if REFRESH_INTERVAL.of(&self.definition) != interval {
+            self.scheduled = now;
+            self.refresh();
+        }
+    }
+
+    /// Returns the time of its first periodic refresh after this one, if it has any.
+    fn next_refresh(&self, now: i64) -> Option<i64> {
+        let interval = Some(REFRESH_INTERVAL.of(&self.definition)).filter(|it| *it > 0)?;
+        Some(now.saturating_add(interval - (now - self.scheduled).rem_euclid(interval)))
+    }
+
+    /// Returns the wait for its next refresh, whether that is periodic or another request asks for it.
+    pub fn wait_for_refresh(&mut self, now: i64) -> Wait {
+        let (listener, over) = oneshot::channel();
+        self.listeners.push(listener);
+        let most = self
+            .next_refresh(now)
+            .map_or(Duration::MAX, |it| Duration::from_millis(it.abs_diff(now)));
+        Wait { most, over }
     }
 
     pub fn insert(&mut self, id: &str, document: Arc<Document>) {
@@ -182,6 +223,7 @@ impl Index {
     }
 
     pub fn refresh(&mut self) {
+        self.listeners.clear();
         for id in std::mem::take(&mut self.unrefreshed) {
             self.searchable.extend(self.documents.get(&id).map(|it| (id, Arc::clone(it))));
         }

@@ -7,27 +7,18 @@ use retrial_plan::Action;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::json::{Reply, illegal, injected, members, merge, parse, shards, text};
-use super::node::identity;
-use super::script;
+use super::json::{
+    Reply, illegal, injected, invalid, members, merge, parse, required, shards, text,
+};
+use super::node::{Product, identity};
 use super::store::{Document, Store};
-use crate::http::{Call, Failure};
+use super::validation::{check_action, check_document, parse_document};
+use super::{operation::Write, script};
+use crate::http::{Call, Failure, Request};
 use crate::service::rejection;
 
 /// How the kind of one item of a bulk request begins: `ITEM index orders`.
 const ITEM: &str = "ITEM ";
-
-/// One write to one document.
-pub(super) struct Write<'w> {
-    /// `index`, `create`, `update` or `delete`.
-    pub kind: &'w str,
-    /// An index or an alias.
-    pub index: String,
-    pub id: Option<String>,
-    /// The parameters of its request, or the metadata of its item.
-    pub options: Value,
-    pub body: &'w [u8],
-}
 
 pub(super) fn single(
     store: &mut Store,
@@ -37,6 +28,7 @@ pub(super) fn single(
     call: &mut Call<'_>,
 ) -> Reply {
     let request = call.request;
+    check_refresh(request)?;
     let (index, id) = (index.to_owned(), id.map(str::to_owned));
     let write =
         Write { kind, index, id, options: request.parameters().collect(), body: &request.body };
@@ -50,7 +42,16 @@ pub(super) fn bulk(store: &mut Store, index: &str, call: &mut Call<'_>) -> Reply
         |it| matches!(&it.action, Action::FailCalls { to: Some(to), .. } if to.starts_with(ITEM)),
     );
     let (mut results, mut has_errors, mut overloaded) = (Vec::new(), false, BTreeMap::new());
-    for write in items(&request.body, index)? {
+    let product = Product::expected_by(request);
+    check_refresh(request)?;
+    let writes = items(required(&request.body)?, index, product)?;
+    // An invalid item fails the whole request. Only it counts as rejected, because the others would work without it.
+    let refused = writes.iter().filter(|it| it.validate(product).is_err());
+    let refused = Vec::from_iter(refused.map(|it| it.execute(store, call.failure, call)));
+    if let Some(error) = refused.into_iter().next() {
+        return error;
+    }
+    for write in writes {
         let id = write.id.clone().unwrap_or_default();
         let document = xxh3_64(format!("{}/{id}", write.index).as_bytes());
         let failure = call.failure.or(overloaded.get(&document).copied()).or_else(|| {
@@ -77,27 +78,40 @@ pub(super) fn bulk(store: &mut Store, index: &str, call: &mut Call<'_>) -> Reply
     Ok((200, json!({ "took": 1, "errors": has_errors, "items": results })))
 }
 
+fn check_refresh(request: &Request) -> Result<(), Failure> {
+    match request.parameter("refresh").as_deref() {
+        None | Some("" | "true" | "false" | "wait_for") => Ok(()),
+        Some(other) => Err(illegal(&format!("Unknown value for refresh: [{other}]."))),
+    }
+}
+
 /// Parses a bulk request. One malformed action fails all of it, whereas a malformed document fails only its item.
-fn items<'b>(body: &'b [u8], index: &str) -> Result<Vec<Write<'b>>, Failure> {
+fn items<'b>(body: &'b [u8], index: &str, product: Product) -> Result<Vec<Write<'b>>, Failure> {
     let body = body.strip_suffix(b"\n");
     let body = body.ok_or_else(|| illegal("The bulk request must be terminated by a newline"))?;
     let (mut lines, mut all) = (body.split(|it| *it == b'\n'), Vec::new());
     while let Some(line) = lines.find(|it| !it.trim_ascii().is_empty()) {
-        let mut action = parse(line)?;
-        let malformed = || illegal("Malformed action/metadata line");
+        let action = serde_json::from_slice::<Value>(line);
+        let mut action =
+            action.map_err(|it| Failure::Error(400, product.bad_request(), it.to_string()))?;
         let kind =
             ["index", "create", "update", "delete"].into_iter().find(|it| action[*it].is_object());
-        let kind = kind.ok_or_else(malformed)?;
+        let kind = kind.ok_or_else(|| illegal("Malformed action/metadata line"))?;
         let options = action[kind].take();
+        check_action(kind, &options, product)?;
+        // Elasticsearch ignores a last action that lacks its document.
+        let Some(body) = (if kind == "delete" { Some(&[][..]) } else { lines.next() }) else {
+            break;
+        };
         all.push(Write {
             kind,
             index: options["_index"].as_str().unwrap_or(index).to_owned(),
-            id: Some(text(&options["_id"])).filter(|it| !it.is_empty()),
-            body: if kind == "delete" { &[] } else { lines.next().ok_or_else(malformed)? },
+            id: Some(&options["_id"]).filter(|it| !it.is_null()).map(text),
+            body,
             options,
         });
     }
-    Ok(all)
+    if all.is_empty() { Err(invalid("no requests added")) } else { Ok(all) }
 }
 
 /// Reports that an index takes its documents along.
@@ -128,27 +142,37 @@ impl Write<'_> {
     ///
     /// A conflict or a missing document is no rejection: programs ask for those answers, to deduplicate or to insert.
     pub fn execute(&self, store: &mut Store, failure: Option<u16>, call: &mut Call<'_>) -> Reply {
+        let (product, is_bulk) =
+            (Product::expected_by(call.request), call.request.path().ends_with("_bulk"));
         let index = store.resolve(&self.index)?;
         // A generated id is a new key each time, so a repeated write is a duplicate.
         let id = self.id.clone().unwrap_or_else(|| store.generate_id());
         let old = store.document(&index, &id);
         let old_source = old.as_ref().and_then(|it| it.source.as_ref());
         let has_generated_id = old.as_ref().map_or(self.id.is_none(), |it| it.has_generated_id);
-        let source = self.source(old_source, store);
+        let source = self.source(old_source, store, product);
         let written = source.as_ref().ok().and_then(Option::as_ref);
         let content = content((!has_generated_id).then_some(&id), written, call);
         let destination = store.destination(&index);
-        let opened = failure.map_or_else(|| store.open(&index), |status| Err(injected(status)));
-        let (shard, source) = match opened.and_then(|it| Ok((it, source?))) {
-            Err(error @ Failure::Error(status, ..)) if failure.is_some() || status == 400 => {
-                let is_item = call.failure.is_none() && call.request.path().ends_with("_bulk");
+        let admitted = match failure {
+            Some(status) => Err(injected(status, product)),
+            None if !is_bulk && matches!(self.kind, "index" | "create") => {
+                required(self.body).and_then(|_| self.validate(product))
+            }
+            None => self.validate(product),
+        };
+        let opened = admitted.and_then(|()| store.open(&index)).and_then(|shard| {
+            let source = source?;
+            source.iter().try_for_each(|it| check_document(it, product))?;
+            Ok((shard, source))
+        });
+        let (shard, source) = match opened {
+            Err(error @ Failure::Error(status, ..)) if failure.is_some() || status != 404 => {
+                let is_item = call.failure.is_none() && is_bulk;
                 let what =
                     format!("{}{}", if is_item { "an item of " } else { "" }, call.request.line);
-                call.write(
-                    &destination,
-                    rejection(&what, status, failure.unwrap_or(status)),
-                    content,
-                );
+                // An error in the write itself is permanent, whatever its status.
+                call.write(&destination, rejection(&what, status, failure.unwrap_or(400)), content);
                 return Err(error);
             }
             other => other?,
@@ -169,25 +193,22 @@ impl Write<'_> {
             shard.insert(&id, Arc::clone(&new));
             new
         });
-        if call.request.parameter("refresh").is_some_and(|it| it != "false") {
-            shard.refresh();
-        }
         let mut response = json!({
             "_version": new.version, "result": result, "_shards": shards(), "_seq_no": new.sequence, "_primary_term": 1,
         });
+        match call.request.parameter("refresh").as_deref().filter(|_| result != "noop") {
+            Some("wait_for") => call.waits.push(shard.wait_for_refresh(call.now)),
+            Some("" | "true") => {
+                shard.refresh();
+                response["forced_refresh"] = true.into();
+            }
+            _ => {}
+        }
         merge(&mut response, &identity(&index, &id, call.request));
         if !matches!(&*self.option("_source"), "" | "false") {
             response["get"] = json!({ "found": true, "_source": new.source });
         }
         Ok((status, response))
-    }
-
-    /// Returns an option, which an update may also have in its body. It is empty if it is not set.
-    fn option(&self, name: &str) -> String {
-        match self.options.get(name) {
-            None if self.kind == "update" => text(&parse(self.body).unwrap_or_default()[name]),
-            value => value.map(text).unwrap_or_default(),
-        }
     }
 
     fn detects_noop(&self) -> bool {
@@ -197,25 +218,31 @@ impl Write<'_> {
     }
 
     /// Returns the document after the write.
-    fn source(&self, old: Option<&Value>, store: &Store) -> Result<Option<Value>, Failure> {
+    fn source(
+        &self,
+        old: Option<&Value>,
+        store: &Store,
+        product: Product,
+    ) -> Result<Option<Value>, Failure> {
         match self.kind {
-            "update" | "delete" if self.id.is_none() => Err(illegal("id is missing")),
             "delete" => Ok(None),
-            _ if self.body.trim_ascii().is_empty() => Err(illegal("request body is required")),
-            "update" => updated(old, &parse(self.body)?, store).map(Some),
-            _ => parse(self.body).map(Some),
+            "update" => updated(old, &parse(self.body, product.bad_request())?, store).map(Some),
+            _ if self.id.as_deref() == Some("") => {
+                Err(illegal("if _id is specified it must not be empty"))
+            }
+            _ => parse_document(self.body, product).map(Some),
         }
     }
 
     /// Checks its conditions, and returns the version after it.
     fn version(&self, id: &str, old: Option<&Document>) -> Result<u64, Failure> {
-        let number = |name| self.option(name).parse::<u64>().ok();
+        let number = |name| self.number(name).map(i64::unsigned_abs);
         let conflict = |why: &str| {
             let why = format!("[{id}]: version conflict, {why}");
             Err(Failure::Error(409, "version_conflict_engine_exception", why))
         };
         let (live, current) = (old.filter(|it| it.source.is_some()), old.map(|it| it.version));
-        if live.is_some() && (self.kind == "create" || self.option("op_type") == "create") {
+        if live.is_some() && self.only_creates() {
             return conflict("document already exists");
         }
         if let Some(sequence) = number("if_seq_no")
@@ -226,9 +253,6 @@ impl Write<'_> {
         }
         match (number("version"), &*self.option("version_type")) {
             (None, _) => Ok(current.unwrap_or(0).saturating_add(1)),
-            (_, "" | "internal") => Err(illegal(
-                "internal versioning can not be used for optimistic concurrency control",
-            )),
             (Some(given), "external_gte") if current == Some(given) => Ok(given),
             (Some(given), _) if current < Some(given) => Ok(given),
             _ => conflict("current version is higher or equal to the one provided"),
@@ -242,8 +266,7 @@ fn updated(old: Option<&Value>, update: &Value, store: &Store) -> Result<Value, 
     let mut source = old.or(upsert.is_object().then_some(upsert)).ok_or_else(missing)?.clone();
     match (&update["script"], &update["doc"]) {
         _ if old.is_none() && update["scripted_upsert"] != true => {}
-        (Value::Null, part @ Value::Object(_)) => merge(&mut source, part),
-        (Value::Null, _) => return Err(illegal("script or doc is missing")),
+        (Value::Null, part) => merge(&mut source, part),
         (given, _) => {
             let stored = store.resource("_scripts", &text(&given["id"]));
             let script = stored.map_or(given, |it| &it["script"]);

@@ -1,8 +1,9 @@
 //! The interface between the HTTP server and a simulated store.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use retrial_history::{Change, Content, Output};
+use tokio::sync::oneshot;
 
 use super::message::{Request, Response};
 use crate::service::Service;
@@ -34,6 +35,10 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    pub fn error(status: u16, code: &'static str, message: &str) -> Self {
+        Failure::Error(status, code, message.to_owned())
+    }
+
     pub fn unknown_operation() -> Self {
         Failure::Unsupported("that operation".into())
     }
@@ -49,6 +54,16 @@ pub(crate) struct Call<'c> {
     /// The wall time, in milliseconds.
     pub now: i64,
     pub outputs: Vec<Output>,
+    /// Its response is sent once all of these have ended.
+    pub waits: Vec<Wait>,
+}
+
+/// A wait for something in a store.
+pub(crate) struct Wait {
+    /// It ends this long after the call has arrived, at the latest.
+    pub most: Duration,
+    /// It ends sooner if the sender is dropped.
+    pub over: oneshot::Receiver<()>,
 }
 
 impl Call<'_> {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use retrial_plan::ServiceKind;
 
-pub(crate) use self::api::{Api, Call, Failure};
+pub(crate) use self::api::{Api, Call, Failure, Wait};
 pub use self::message::{MAX_HEADERS, chunked};
 pub(crate) use self::message::{Request, Response, chunks, unescape};
 pub(crate) use self::server::HttpServer;

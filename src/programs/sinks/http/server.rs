@@ -10,7 +10,7 @@ use retrial_schemas::Response as RegistryResponse;
 use tokio::io::AsyncWriteExt as _;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::api::{Api, Call, Failure, name};
+use super::api::{Api, Call, Failure, Wait, name};
 use super::calls::Calls;
 use super::dialogue::HttpDialogue;
 use super::message::{Request, Response, read_request};
@@ -83,6 +83,7 @@ impl HttpServer {
                 failure: fate.failure,
                 now: connection.env.clock.wall_time().0,
                 outputs: Vec::new(),
+                waits: Vec::new(),
             };
             let (mut response, has_worked) = match api.filter(|_| index.is_none()) {
                 Some(api) => {
@@ -91,10 +92,17 @@ impl HttpServer {
                 }
                 None => self.respond_by_plan(index, route, &mut call),
             };
-            let Call { outputs, .. } = call;
+            let (Call { outputs, waits, .. }, arrived) = (call, connection.env.clock.now());
             let outcome = Outcome { request: request.line.as_str().into(), has_worked, outputs };
             if !service.complete(&mut connection, &fate, outcome).await {
                 break;
+            }
+            for Wait { most, over } in waits {
+                tokio::select! {
+                    biased;
+                    _ = over => {}
+                    () = connection.env.clock.sleep_until(arrived + most) => {}
+                }
             }
             if matches!(fate.failure, Some(429 | 503)) {
                 response = response.with("Retry-After", "1");

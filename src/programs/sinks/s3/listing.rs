@@ -1,27 +1,34 @@
-//! Lists the objects of a bucket, in both versions of the API.
+//! Lists objects, in both versions of the API, and multipart uploads and their parts.
 
 use std::collections::BTreeMap;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::markup::{document, elements, group};
-use super::object::Object;
-use crate::http::{Request, Response};
+use super::{limits::page_size, object::Object, target::Target, upload::Upload};
+use crate::http::{Failure, Request, Response};
 
-const MAX_KEYS: usize = 1000;
+pub(super) const OWNER: [(&str, &str); 2] = [("ID", "retrial"), ("DisplayName", "retrial")];
+
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.');
 
 pub(super) fn list(
     bucket: &str,
     objects: &BTreeMap<String, Object>,
     request: &Request,
-) -> Response {
+) -> Result<Response, Failure> {
     let [prefix, delimiter, encoding] = ["prefix", "delimiter", "encoding-type"]
         .map(|it| request.parameter(it).unwrap_or_default());
     let starts = ["continuation-token", "start-after", "marker"].map(|it| request.parameter(it));
     let after = starts.into_iter().flatten().max().unwrap_or_default();
-    let most = request.parameter("max-keys").and_then(|it| it.parse().ok());
-    let most = most.unwrap_or(MAX_KEYS).min(MAX_KEYS);
+    let most = page_size(request, "max-keys")?;
+    if !matches!(&*encoding, "" | "url") {
+        return Err(Failure::error(
+            400,
+            "InvalidArgument",
+            "Invalid Encoding Method specified in Request",
+        ));
+    }
     let encoded = |text: &str| match &*encoding {
         "url" => utf8_percent_encode(text, ESCAPED).to_string(),
         _ => text.to_owned(),
@@ -67,23 +74,53 @@ pub(super) fn list(
             ],
         ),
     }));
-    document("ListBucketResult", &inner)
+    Ok(document("ListBucketResult", &inner))
 }
 
-/// Lists the parts of an upload, in one page.
-pub(super) fn list_parts(parts: &BTreeMap<u16, Object>) -> Response {
-    let mut inner = elements(&[("IsTruncated", "false")]);
-    for (number, part) in parts {
-        let (number, size) = (number.to_string(), part.data.len().to_string());
-        inner += &group(
-            "Part",
-            &[
-                ("PartNumber", &number),
-                ("LastModified", &part.modified()),
-                ("ETag", &part.etag),
-                ("Size", &size),
-            ],
-        );
+/// Lists the unfinished uploads. MinIO's client looks for one to resume before it sends a stream.
+pub(super) fn list_uploads(
+    bucket: &str,
+    uploads: &BTreeMap<(Target, String), Upload>,
+    request: &Request,
+) -> Result<Response, Failure> {
+    let [prefix, after_key, after_id] = ["prefix", "key-marker", "upload-id-marker"]
+        .map(|it| request.parameter(it).unwrap_or_default());
+    let mut rest = uploads.iter().filter(|((Target { bucket: own, key }, id), _)| {
+        let is_later =
+            *key > after_key || *key == after_key && !after_id.is_empty() && *id > after_id;
+        own == bucket && key.starts_with(&prefix) && is_later
+    });
+    let page = Vec::from_iter(rest.by_ref().take(page_size(request, "max-uploads")?));
+    let mut inner =
+        elements(&[("Bucket", bucket), ("IsTruncated", &rest.next().is_some().to_string())]);
+    if let Some(((target, id), _)) = page.last() {
+        inner += &elements(&[("NextKeyMarker", &target.key), ("NextUploadIdMarker", id)]);
     }
-    document("ListPartsResult", &inner)
+    for ((target, id), upload) in page {
+        let initiated = format!("{:.3}", upload.initiated);
+        let own = elements(&[("Key", &target.key), ("UploadId", id), ("Initiated", &initiated)]);
+        let users = ["Initiator", "Owner"].map(|it| group(it, &OWNER)).concat();
+        inner += &format!("<Upload>{own}{users}</Upload>");
+    }
+    Ok(document("ListMultipartUploadsResult", &inner))
+}
+
+pub(super) fn list_parts(upload: &Upload, request: &Request) -> Result<Response, Failure> {
+    let after = request.parameter("part-number-marker").and_then(|it| it.parse::<u16>().ok());
+    let mut rest = upload.parts.iter().filter(|(number, _)| Some(**number) > after);
+    let page = Vec::from_iter(rest.by_ref().take(page_size(request, "max-parts")?));
+    let mut inner = elements(&[
+        ("IsTruncated", &rest.next().is_some().to_string()),
+        ("NextPartNumberMarker", &page.last().map_or(0, |(number, _)| **number).to_string()),
+    ]);
+    for (number, part) in page {
+        let own = elements(&[
+            ("PartNumber", &number.to_string()),
+            ("LastModified", &part.modified()),
+            ("ETag", &part.etag),
+            ("Size", &part.data.len().to_string()),
+        ]);
+        inner += &format!("<Part>{own}{}</Part>", part.checksum_element());
+    }
+    Ok(document("ListPartsResult", &inner))
 }

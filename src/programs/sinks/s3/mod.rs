@@ -4,15 +4,21 @@
 //! |---|---|
 //! | `target` | the bucket, the key and the operation of a request |
 //! | `store` | executes the operations |
-//! | `object` | one object: its checksums, its headers, and its content as an output |
-//! | `listing` | lists a bucket |
+//! | `object` | one object: its headers, its ranges, and its content as an output |
+//! | `upload` | one multipart upload |
+//! | `checksum` | the algorithms of checksums, and the digests of a request |
+//! | `limits` | the limits on names, sizes and numbers |
+//! | `listing` | lists objects, uploads and parts |
 //! | `markup` | reads and writes XML |
 
+mod checksum;
+mod limits;
 mod listing;
 mod markup;
 mod object;
 mod store;
 mod target;
+mod upload;
 
 use std::sync::Arc;
 
@@ -20,7 +26,7 @@ use retrial_env::Lock;
 use retrial_plan::ServiceKind;
 
 use self::{store::Store, target::Target};
-use crate::http::{Api, Call, Failure, HttpServer, Request, Response, chunks};
+use crate::http::{Api, Call, Failure, HttpServer, Request, Response};
 use crate::service::{Service, install};
 use crate::{
     context::{Context, StartError},
@@ -40,15 +46,8 @@ impl Api for S3 {
         format!("{:?} {}", target.operation(request), target.destination()).trim_end().into()
     }
 
-    /// The signatures of the chunks and the checksum after them are skipped: the simulated network corrupts nothing.
     fn decode(&self, request: &Request) -> Result<Option<Vec<u8>>, Failure> {
-        if !request.header("x-amz-content-sha256").is_some_and(|it| it.starts_with("STREAMING-")) {
-            return Ok(None);
-        }
-        match chunks(&request.body) {
-            Ok(Some((body, _))) => Ok(Some(body)),
-            _ => Err(Failure::Error(400, "IncompleteBody", "The chunks are malformed.".into())),
-        }
+        checksum::decode(request)
     }
 
     fn execute(&self, call: &mut Call<'_>) -> Result<Response, Failure> {

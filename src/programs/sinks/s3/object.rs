@@ -1,27 +1,16 @@
-//! One object: its checksums, its headers, and its content as an output.
+//! One object: its headers, its ranges, and its content as an output.
 
 use std::ops::Range;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use crc::{CRC_32_ISCSI, CRC_32_ISO_HDLC, CRC_64_NVME, Crc};
-use jiff::Timestamp;
+use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 use retrial_history::{Change, Content, Field};
-use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, digest};
 
+use super::checksum::{Algorithm, checksum_header};
+use super::markup::elements;
 use crate::content::Decoder;
 use crate::http::{Failure, Request, Response};
-
-/// The name of a checksum's algorithm, and its function.
-pub(super) type Algorithm = (&'static str, fn(&[u8]) -> Vec<u8>);
-
-const ALGORITHMS: [Algorithm; 5] = [
-    ("CRC32", |it| Crc::<u32>::new(&CRC_32_ISO_HDLC).checksum(it).to_be_bytes().into()),
-    ("CRC32C", |it| Crc::<u32>::new(&CRC_32_ISCSI).checksum(it).to_be_bytes().into()),
-    ("CRC64NVME", |it| Crc::<u64>::new(&CRC_64_NVME).checksum(it).to_be_bytes().into()),
-    ("SHA1", |it| digest(&SHA1_FOR_LEGACY_USE_ONLY, it).as_ref().into()),
-    ("SHA256", |it| digest(&SHA256, it).as_ref().into()),
-];
 
 /// The formats that hide their records in compressed blocks or in columns, by their first bytes.
 const CONTAINERS: [(&[u8], &str); 7] = [
@@ -34,7 +23,7 @@ const CONTAINERS: [(&[u8], &str); 7] = [
     (b"\xfd7zXZ", "xz"),
 ];
 
-const METADATA: &str = "x-amz-meta-";
+pub(super) const METADATA: &str = "x-amz-meta-";
 const STORED_HEADERS: [&str; 5] = [
     "cache-control",
     "content-disposition",
@@ -53,22 +42,6 @@ pub(super) struct Object {
     pub checksum: Option<(&'static str, String)>,
     pub headers: Vec<(String, String)>,
     modified: Timestamp,
-}
-
-/// Returns the algorithm of the checksum that a request has or asks for.
-pub(super) fn algorithm(request: &Request) -> Option<Algorithm> {
-    ALGORITHMS.into_iter().find(|(name, _)| {
-        let header = checksum_header(name);
-        let is =
-            |name, value| request.header(name).is_some_and(|it| it.eq_ignore_ascii_case(value));
-        request.header(&header).is_some()
-            || is("x-amz-trailer", &header)
-            || is("x-amz-checksum-algorithm", name)
-    })
-}
-
-fn checksum_header(algorithm: &str) -> String {
-    format!("x-amz-checksum-{}", algorithm.to_lowercase())
 }
 
 /// Returns the headers of a request that are stored with its object.
@@ -107,7 +80,7 @@ impl Object {
         let mut whole = Object::new(parts.concat().into(), algorithm, now);
         let hashes: Vec<u8> = parts.iter().flat_map(|it| md5::compute(it).0).collect();
         whole.etag = format!("\"{:x}-{}\"", md5::compute(hashes), parts.len());
-        if let Some((name, of)) = algorithm.filter(|it| is_composite && it.0 != "CRC64NVME") {
+        if let Some((name, of)) = algorithm.filter(|_| is_composite) {
             let sums: Vec<u8> = parts.iter().copied().flat_map(of).collect();
             let value = format!("{}-{}", BASE64_STANDARD.encode(of(&sums)), parts.len());
             whole.checksum = Some((name, value));
@@ -135,30 +108,71 @@ impl Object {
         }
     }
 
-    /// Reads `bytes=0-99`, `bytes=100-` or `bytes=-100`.
-    pub fn range(&self, header: &str) -> Result<Range<usize>, Failure> {
+    /// Returns the element with its checksum, if it has one.
+    pub fn checksum_element(&self) -> String {
+        let all = self.checksum.iter();
+        all.map(|(name, value)| elements(&[(&format!("Checksum{name}"), value)])).collect()
+    }
+
+    /// Reads `bytes=0-99`, `bytes=100-` or `bytes=-100`. The range is empty if it is beyond the end, and `None` if it is malformed.
+    fn range(&self, header: &str) -> Option<Range<usize>> {
         let size = self.data.len();
-        let range = || match header.strip_prefix("bytes=")?.split_once('-')? {
+        match header.strip_prefix("bytes=")?.split_once('-')? {
             ("", count) => Some(size.saturating_sub(count.parse().ok()?)..size),
             (first, "") => Some(first.parse().ok()?..size),
-            (first, last) => {
-                Some(first.parse().ok()?..size.min(last.parse::<usize>().ok()?.saturating_add(1)))
+            _ => bounds(header).map(|(first, last)| first..size.min(last.saturating_add(1))),
+        }
+    }
+
+    /// Returns the bytes that a request copies from it.
+    pub fn copy(&self, request: &Request) -> Result<Bytes, Failure> {
+        if !self.is_changed_for(request, "x-amz-copy-source-")? {
+            return Err(precondition_failed());
+        }
+        match request.header("x-amz-copy-source-range").map(bounds) {
+            None => Ok(self.data.clone()),
+            Some(Some((first, last))) if last < self.data.len() => {
+                Ok(self.data.slice(first..=last))
             }
-        };
-        range().filter(|it| !it.is_empty()).ok_or_else(|| {
-            Failure::Error(416, "InvalidRange", "The requested range is not satisfiable".into())
-        })
+            Some(Some((first, _))) if first > self.data.len() => Err(Failure::error(
+                400,
+                "InvalidRequest",
+                "The copy range is invalid for the source object size",
+            )),
+            Some(_) => Err(Failure::error(
+                400,
+                "InvalidArgument",
+                "The copy range must be bytes=first-last within the source",
+            )),
+        }
+    }
+
+    /// Evaluates the conditions in the headers with this prefix (RFC 9110, 13.2.2). Returns false if the client has it already.
+    fn is_changed_for(&self, request: &Request, prefix: &str) -> Result<bool, Failure> {
+        let header = |name: &str| request.header(&format!("{prefix}{name}"));
+        let matches = |name| header(name).map(|tags| self.matches(tags));
+        let is_newer =
+            |name| Some(self.modified > DateTimeParser::new().parse_timestamp(header(name)?).ok()?);
+        if matches("if-match").or(is_newer("if-unmodified-since").map(|it| !it)) == Some(false) {
+            return Err(precondition_failed());
+        }
+        Ok(matches("if-none-match").map(|it| !it).or(is_newer("if-modified-since")).unwrap_or(true))
     }
 
     /// Responds to GET and HEAD.
     pub fn read(&self, request: &Request) -> Result<Response, Failure> {
-        if request.header("if-match").is_some_and(|it| !self.matches(it)) {
-            return Err(precondition_failed());
-        }
-        let mut response = if request.header("if-none-match").is_some_and(|it| self.matches(it)) {
+        let mut response = if !self.is_changed_for(request, "")? {
             Response::new(304, "")
-        } else if let Some(range) = request.header("range") {
-            let Range { start, end } = self.range(range)?;
+        } else if let Some(Range { start, end }) =
+            request.header("range").and_then(|it| self.range(it))
+        {
+            if start >= end {
+                return Err(Failure::error(
+                    416,
+                    "InvalidRange",
+                    "The requested range is not satisfiable",
+                ));
+            }
             Response::new(206, &self.data[start..end])
                 .with("Content-Range", format!("bytes {start}-{}/{}", end - 1, self.data.len()))
         } else if request.header("x-amz-checksum-mode").is_some() {
@@ -197,7 +211,13 @@ impl Object {
     }
 }
 
+/// Reads `bytes=0-99`.
+fn bounds(header: &str) -> Option<(usize, usize)> {
+    let (first, last) = header.strip_prefix("bytes=")?.split_once('-')?;
+    first.parse().ok().zip(last.parse().ok()).filter(|(first, last)| first <= last)
+}
+
 pub(super) fn precondition_failed() -> Failure {
     let message = "At least one of the pre-conditions you specified did not hold";
-    Failure::Error(412, "PreconditionFailed", message.into())
+    Failure::error(412, "PreconditionFailed", message)
 }

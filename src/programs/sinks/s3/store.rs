@@ -4,41 +4,35 @@
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
 use retrial_history::{Change, Content};
 
-use super::listing::{list, list_parts};
+use super::checksum::{Algorithm, algorithm, has_digest};
+use super::limits::{MAX_KEYS, check_bucket, check_object, part_number};
+use super::listing::{OWNER, list, list_parts, list_uploads};
 use super::markup::{document, elements, group, texts};
-use super::object::{Algorithm, Object, algorithm, precondition_failed, stored_headers};
+use super::object::{Object, precondition_failed, stored_headers};
 use super::target::{Operation, Target, setting};
+use super::upload::Upload;
 use crate::http::{Call, Failure, Request, Response};
 use crate::service::rejection;
 
-/// The least size of any part but the last.
-const MIN_PART_BYTES: usize = 5 << 20;
-
-const OWNER: [(&str, &str); 2] = [("ID", "retrial"), ("DisplayName", "retrial")];
+/// The headers with which a copy of an object onto itself changes something, besides its metadata.
+const CHANGES_IN_PLACE: [&str; 5] = [
+    "x-amz-checksum-algorithm",
+    "x-amz-server-side-encryption",
+    "x-amz-server-side-encryption-customer-algorithm",
+    "x-amz-storage-class",
+    "x-amz-website-redirect-location",
+];
 
 #[derive(Default)]
 pub(super) struct Store {
     buckets: BTreeMap<String, BTreeMap<String, Object>>,
     settings: BTreeMap<(Target, &'static str), Vec<u8>>,
     uploads: BTreeMap<(Target, String), Upload>,
+    /// The list of parts and the response of each completed upload, for a retry of its completion.
+    completed: BTreeMap<(Target, String), (Vec<u8>, Response)>,
     uploads_begun: u64,
-}
-
-struct Upload {
-    initiated: Timestamp,
-    headers: Vec<(String, String)>,
-    algorithm: Option<Algorithm>,
-    is_composite: bool,
-    parts: BTreeMap<u16, Object>,
-    /// The response to its completion, which a retry gets too.
-    completed: Option<Response>,
-}
-
-fn error(status: u16, code: &'static str, message: &str) -> Failure {
-    Failure::Error(status, code, message.to_owned())
 }
 
 /// Returns the status and the code that S3 has for an injected status.
@@ -68,7 +62,7 @@ impl Store {
             _ => None,
         };
         match call.failure.map(injected) {
-            Some((status, code)) => Err(error(status, code, "The request has failed.")),
+            Some((status, code)) => Err(Failure::error(status, code, "The request has failed.")),
             None => written.unwrap_or_else(|| self.execute_other(operation, target, call)),
         }
     }
@@ -97,24 +91,26 @@ impl Store {
                     let what = "a bucket in a host name whose endpoint is not in `names`";
                     return Err(Failure::Unsupported(what.into()));
                 }
+                if operation == Operation::CreateBucket {
+                    check_bucket(bucket)?;
+                }
                 self.objects(target);
                 Ok(Response::new(200, "").with("Location", format!("/{}", bucket.escape_default())))
             }
             Operation::DeleteBucket => {
                 if !self.objects(target).is_empty() {
-                    return Err(error(409, "BucketNotEmpty", "The bucket is not empty."));
+                    return Err(Failure::error(409, "BucketNotEmpty", "The bucket is not empty."));
                 }
                 self.buckets.remove(bucket);
                 Ok(Response::new(204, ""))
             }
-            Operation::ListObjects => Ok(list(bucket, self.objects(target), request)),
+            Operation::ListObjects => list(bucket, self.objects(target), request),
             Operation::GetObject | Operation::HeadObject => self.object(target)?.read(request),
-            Operation::CreateMultipartUpload => Ok(self.begin(target, request, call.now)),
+            Operation::CreateMultipartUpload => self.begin(target, request, call.now),
             Operation::UploadPart => {
-                let number = request.parameter("partNumber").and_then(|it| it.parse().ok());
-                let number = number.filter(|it| (1..=10_000).contains(it));
-                let number = number.ok_or(error(400, "InvalidArgument", "Invalid part number."))?;
-                let (part, response) = self.receive("CopyPartResult", call)?;
+                let number = part_number(request)?;
+                let algorithm = self.upload(target, request)?.part_algorithm(request)?;
+                let (part, response) = self.receive("CopyPartResult", algorithm, call)?;
                 self.upload(target, request)?.parts.insert(number, part);
                 Ok(response)
             }
@@ -123,8 +119,8 @@ impl Store {
                 self.uploads.remove(&upload_key(target, request));
                 Ok(Response::new(204, ""))
             }
-            Operation::ListMultipartUploads => Ok(self.list_uploads(bucket, request)),
-            Operation::ListParts => Ok(list_parts(&self.upload(target, request)?.parts)),
+            Operation::ListMultipartUploads => list_uploads(bucket, &self.uploads, request),
+            Operation::ListParts => list_parts(self.upload(target, request)?, request),
             Operation::Setting => self.configure(target, request),
             _ => Err(Failure::unknown_operation()),
         }
@@ -136,12 +132,14 @@ impl Store {
 
     fn object(&self, target: &Target) -> Result<&Object, Failure> {
         let object = self.buckets.get(&target.bucket).and_then(|it| it.get(&target.key));
-        object.ok_or_else(|| error(404, "NoSuchKey", "The specified key does not exist."))
+        object.ok_or_else(|| Failure::error(404, "NoSuchKey", "The specified key does not exist."))
     }
 
     fn upload(&mut self, target: &Target, request: &Request) -> Result<&mut Upload, Failure> {
         let upload = self.uploads.get_mut(&upload_key(target, request));
-        upload.ok_or_else(|| error(404, "NoSuchUpload", "The specified upload does not exist."))
+        upload.ok_or_else(|| {
+            Failure::error(404, "NoSuchUpload", "The specified upload does not exist.")
+        })
     }
 
     fn configure(&mut self, target: &Target, request: &Request) -> Result<Response, Failure> {
@@ -155,15 +153,22 @@ impl Store {
         match (self.settings.get(&key).filter(|it| !it.is_empty()), unset) {
             (Some(value), _) => Ok(Response::new(200, value.clone())),
             (None, Ok(root)) => Ok(document(root, "")),
-            (None, Err(code)) => Err(error(404, code, "The configuration does not exist.")),
+            (None, Err(code)) => {
+                Err(Failure::error(404, code, "The configuration does not exist."))
+            }
         }
     }
 
     /// Returns what a request sends or copies, and the response to it. That to a copy has this root.
-    fn receive(&self, root: &str, call: &Call<'_>) -> Result<(Object, Response), Failure> {
+    fn receive(
+        &self,
+        root: &str,
+        algorithm: Option<Algorithm>,
+        call: &Call<'_>,
+    ) -> Result<(Object, Response), Failure> {
         let request = call.request;
         let new = |data| {
-            let mut object = Object::new(data, algorithm(request), call.now);
+            let mut object = Object::new(data, algorithm, call.now);
             object.headers = stored_headers(request);
             object
         };
@@ -173,111 +178,81 @@ impl Store {
             return Ok((object, response));
         };
         let source = self.object(&Target::at(source))?;
-        if request.header("x-amz-copy-source-if-match").is_some_and(|it| !source.matches(it)) {
-            return Err(precondition_failed());
-        }
-        let mut copy = new(match request.header("x-amz-copy-source-range") {
-            Some(range) => source.data.slice(source.range(range)?),
-            None => source.data.clone(),
-        });
+        let mut copy = new(source.copy(request)?);
         call.service.count_bytes(copy.data.len());
-        if request.header("x-amz-metadata-directive") != Some("REPLACE") {
+        if !replaces_metadata(request) {
             copy.headers.clone_from(&source.headers);
         }
         let inner = elements(&[("ETag", &copy.etag), ("LastModified", &copy.modified())]);
-        Ok((copy, document(root, &inner)))
+        let response = document(root, &(inner + &copy.checksum_element()));
+        Ok((copy, response))
     }
 
     fn put(&mut self, target: &Target, call: &mut Call<'_>) -> Result<Response, Failure> {
-        let (object, response) = self.receive("CopyObjectResult", call)?;
+        let request = call.request;
+        let (object, response) = self.receive("CopyObjectResult", algorithm(request), call)?;
+        if request.header("x-amz-copy-source").is_some_and(|it| Target::at(it) == *target)
+            && !replaces_metadata(request)
+            && CHANGES_IN_PLACE.iter().all(|it| request.header(it).is_none())
+        {
+            let why = "This copy request is illegal because it copies an object to itself without a change.";
+            return Err(Failure::error(400, "InvalidRequest", why));
+        }
         self.write(target, Some(object), call).map(|()| response)
     }
 
     fn delete_all(&mut self, bucket: &Target, call: &mut Call<'_>) -> Result<Response, Failure> {
         let is_quiet = texts(&call.request.body, "Quiet")? == ["true"];
+        let keys = texts(&call.request.body, "Key")?;
+        if !(1..=MAX_KEYS).contains(&keys.len()) {
+            let why = format!("The request must list between 1 and {MAX_KEYS} keys.");
+            return Err(Failure::error(400, "MalformedXML", &why));
+        }
+        if !has_digest(call.request) {
+            let why = "Missing required header for this request: Content-MD5 or x-amz-checksum-*";
+            return Err(Failure::error(400, "InvalidRequest", why));
+        }
         let mut inner = String::new();
-        for key in texts(&call.request.body, "Key")? {
+        for key in keys {
             inner.extend((!is_quiet).then(|| group("Deleted", &[("Key", &key)])));
             self.write(&Target { key, ..bucket.clone() }, None, call)?;
         }
         Ok(document("DeleteResult", &inner))
     }
 
-    fn begin(&mut self, target: &Target, request: &Request, now: i64) -> Response {
+    fn begin(&mut self, target: &Target, request: &Request, now: i64) -> Result<Response, Failure> {
+        let upload = Upload::new(request, now);
+        check_object(&target.key, &upload.headers)?;
         self.uploads_begun += 1;
         let id = format!("upload{}", self.uploads_begun);
         let inner =
             elements(&[("Bucket", &target.bucket), ("Key", &target.key), ("UploadId", &id)]);
-        let upload = Upload {
-            initiated: Timestamp::from_millisecond(now).unwrap_or_default(),
-            headers: stored_headers(request),
-            algorithm: algorithm(request),
-            is_composite: request.header("x-amz-checksum-type") != Some("FULL_OBJECT"),
-            parts: BTreeMap::new(),
-            completed: None,
-        };
         self.uploads.insert((target.clone(), id), upload);
-        document("InitiateMultipartUploadResult", &inner)
-    }
-
-    /// Lists the unfinished uploads, in one page. MinIO's client looks for one to resume before it sends a stream.
-    fn list_uploads(&self, bucket: &str, request: &Request) -> Response {
-        let prefix = request.parameter("prefix").unwrap_or_default();
-        let mut inner = elements(&[("Bucket", bucket), ("IsTruncated", "false")]);
-        for ((target, id), upload) in &self.uploads {
-            if target.bucket == bucket
-                && target.key.starts_with(&prefix)
-                && upload.completed.is_none()
-            {
-                let initiated = format!("{:.3}", upload.initiated);
-                let own =
-                    elements(&[("Key", &target.key), ("UploadId", id), ("Initiated", &initiated)]);
-                let users = ["Initiator", "Owner"].map(|it| group(it, &OWNER)).concat();
-                inner += &format!("<Upload>{own}{users}</Upload>");
-            }
-        }
-        document("ListMultipartUploadsResult", &inner)
+        Ok(document("InitiateMultipartUploadResult", &inner))
     }
 
     fn complete(&mut self, target: &Target, call: &mut Call<'_>) -> Result<Response, Failure> {
         let request = call.request;
-        let upload = &*self.upload(target, request)?;
-        if let Some(response) = &upload.completed {
+        let key = upload_key(target, request);
+        if let Some((_, response)) =
+            self.completed.get(&key).filter(|(parts, _)| *parts == request.body)
+        {
             return Ok(response.clone());
         }
-        let numbers = texts(&request.body, "PartNumber")?;
-        let numbers: Vec<u16> = numbers.iter().map(|it| it.parse().unwrap_or(0)).collect();
-        if !numbers.is_sorted_by(|one, next| one < next) {
-            return Err(error(400, "InvalidPartOrder", "The parts are not in ascending order."));
-        }
-        let parts =
-            numbers.iter().zip(texts(&request.body, "ETag")?).filter_map(|(number, tag)| {
-                upload.parts.get(number).filter(|it| it.matches(&tag)).map(|it| &*it.data)
-            });
-        let parts: Vec<_> = parts.collect();
-        if parts.len() < numbers.len().max(1) {
-            return Err(error(400, "InvalidPart", "A specified part could not be found."));
-        }
-        if parts.iter().rev().skip(1).any(|it| it.len() < MIN_PART_BYTES) {
-            return Err(error(400, "EntityTooSmall", "A part is smaller than the minimum size."));
-        }
-        let mut object = Object::join(&parts, upload.algorithm, upload.is_composite, call.now);
-        object.headers.clone_from(&upload.headers);
+        let object = self.upload(target, request)?.join(request, call.now)?;
         let host = request.header("host").unwrap_or_default();
-        let mut inner = elements(&[
+        let inner = elements(&[
             ("Location", &format!("http://{host}{}", request.path())),
             ("Bucket", &target.bucket),
             ("Key", &target.key),
             ("ETag", &object.etag),
         ]);
-        if let Some((name, value)) = &object.checksum {
-            inner += &elements(&[(&format!("Checksum{name}"), value)]);
-        }
-        let response = document("CompleteMultipartUploadResult", &inner);
+        let response =
+            document("CompleteMultipartUploadResult", &(inner + &object.checksum_element()));
         self.write(target, Some(object), call)?;
         if call.failure.is_none() {
-            let upload = self.upload(target, request)?;
-            (upload.parts, upload.completed) = (BTreeMap::new(), Some(response.clone()));
+            self.uploads.remove(&key);
+            self.completed.insert(key, (request.body.clone(), response.clone()));
         }
         Ok(response)
     }
@@ -299,6 +274,14 @@ impl Store {
             call.write(&target.destination(), change, content);
             return Ok(());
         }
+        if let Some(Err(error)) = object.as_ref().map(|it| check_object(key, &it.headers)) {
+            call.write(&target.destination(), rejection(&request.line, 400, 400), content);
+            return Err(error);
+        }
+        if request.header("if-none-match").is_some_and(|it| it != "*") {
+            let why = "A header you provided implies functionality that is not implemented";
+            return Err(Failure::error(501, "NotImplemented", why));
+        }
         let matches = |header| {
             request.header(header).map(|tags| self.object(target).map(|it| it.matches(tags)))
         };
@@ -314,6 +297,10 @@ impl Store {
         call.write(&target.destination(), change, content);
         Ok(())
     }
+}
+
+fn replaces_metadata(request: &Request) -> bool {
+    request.header("x-amz-metadata-directive") == Some("REPLACE")
 }
 
 fn upload_key(target: &Target, request: &Request) -> (Target, String) {
