@@ -20,12 +20,14 @@
 //! | `problem` | errors with their spans, rendered like those of rustc |
 //! | `variables`, `env_file`, `compose`, `interpolation` | resolve references to the command line, to env files and to Compose files |
 //! | `user_files`, `json_samples` | read, decode and replace the user's files, for both front ends |
+//! | `dotted` | quotes names, and shows where a name with dots lacks its quotes |
 //! | `print` | writes a plan as TOML |
 //! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
 //! | `explain`, `glossary` | the entries of `retrial explain` and of the generated reference |
 //! | `exercise` | the rules of an exercise, and the checksum of what they do not let a student change |
 
 mod compose;
+mod dotted;
 mod env_file;
 mod exercise;
 mod explain;
@@ -52,6 +54,7 @@ mod variants;
 mod tests;
 
 pub use compose::{Build, ComposeFiles, ComposeProject, ComposeService};
+pub use dotted::toml_key;
 pub use exercise::Exercise;
 pub use explain::{explain, explanations, meanings, vocabulary};
 pub use glossary::{Explanation, nearest};
@@ -59,10 +62,11 @@ pub use json_samples::{MAX_SAMPLE_FILE_BYTES, json_samples};
 pub use languages::{LANGUAGES, Languages};
 pub use load::{Scenario, below_current_directory};
 pub use metadata::{Acceptance, Prediction};
-pub use print::{contracts, to_toml, toml_key, try_to_toml, with_contracts};
+pub use print::{contracts, to_toml, try_to_toml, with_contracts};
 #[cfg(test)]
 pub(crate) use problem::Finding;
 pub use problem::Problems;
+pub use read::RENAMED;
 pub use schema::schema;
 pub use user_files::{NotText, decode, decode_lossy, read_bytes, read_head, replace_file};
 pub use variables::Variables;

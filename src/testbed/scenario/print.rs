@@ -5,7 +5,7 @@ use toml::{Table, Value};
 
 use super::shorthand::{fold, short_name};
 use super::validate::programs::{OF_APP, OF_GROUPS, OF_PRODUCERS};
-use super::{metadata::VERSION, tree::NAMED};
+use super::{dotted::toml_key, metadata::VERSION, tree::NAMED, tree::NOT_KEYS};
 
 /// Keys whose tables get a header of their own. All other tables are written inline.
 const SECTIONS: [&str; 4] = ["app", "config", "member", "historical-bugs"];
@@ -48,7 +48,7 @@ pub fn try_to_toml(plan: &Plan) -> Result<String, toml::ser::Error> {
                     lines(fold(one), &mut text);
                 }
             }
-            _ if matches!(key.as_str(), "name" | "folder") => {}
+            _ if NOT_KEYS.contains(&key.as_str()) => {}
             value => line(&key, &value, &mut text),
         }
     }
@@ -226,15 +226,5 @@ fn in_line(value: &Value) -> String {
             format!("[{}]", all.join(", "))
         }
         other => other.to_string(),
-    }
-}
-
-/// Returns a name as a key of a TOML file: in quotes, unless it is a bare key.
-pub fn toml_key(name: &str) -> String {
-    let is_bare =
-        name.chars().all(|character| character.is_ascii_alphanumeric() || "-_".contains(character));
-    match is_bare && !name.is_empty() {
-        true => name.to_owned(),
-        false => Value::String(name.to_owned()).to_string(),
     }
 }

@@ -13,9 +13,9 @@ use serde::{Deserializer, forward_to_deserialize_any};
 
 use super::problem::{Findings, Place};
 use super::tree::{Entry, Node, Table, Value};
-use super::{glossary::did_you_mean, tree::ABOUT};
+use super::{dotted, glossary::did_you_mean, tree::ABOUT, tree::NOT_KEYS};
 
-/// Deserialises a table. If a required key is missing, reports that and returns `None`.
+/// Deserialises a table. If a required key is missing, or a name lacks its quotes, reports that and returns `None`.
 ///
 /// Valid values stay in the tree, because later checks look up their spans there.
 pub(crate) fn read<T: DeserializeOwned>(
@@ -24,6 +24,7 @@ pub(crate) fn read<T: DeserializeOwned>(
     found: &mut Findings,
 ) -> Option<T> {
     let mut removed: SortedSet<(Place, String)> = SortedSet::new();
+    let mut split_names: Vec<Vec<Part>> = Vec::new();
     loop {
         let value = Value::Table(std::mem::take(root));
         let read = T::deserialize(Reader { value: &value, place: header, header });
@@ -32,19 +33,26 @@ pub(crate) fn read<T: DeserializeOwned>(
         };
         *root = table;
         let mut error = match read {
-            Ok(read) => return Some(read),
+            // Validation would miss the real names, and report every use of them.
+            Ok(read) => return split_names.is_empty().then_some(read),
             Err(error) => error,
         };
         error.path.reverse();
         let place = error.place.unwrap_or(header);
         // Do not report a value as missing if it was removed after an earlier error.
         let known = match &error.what {
-            ErrorKind::MissingKey(key) => removed.contains(&(place, (*key).to_owned())),
+            // The keys of a name that a dot has split were removed with its second part.
+            ErrorKind::MissingKey(key) => {
+                removed.contains(&(place, (*key).to_owned())) || split_names.contains(&error.path)
+            }
             ErrorKind::EmptyTable => removed.iter().any(|(table, _)| *table == place),
             _ => false,
         };
         if !known {
             error.report(place, found);
+        }
+        if let Some(Dotted { below, .. }) = error.dotted.as_deref() {
+            split_names.push(error.path[..error.path.len() - below].to_vec());
         }
         removed.insert(remove(root, header, &error.path)?);
     }
@@ -111,7 +119,22 @@ struct ReadError {
     place: Option<Place>,
     /// Innermost segment first, until `read` reverses it.
     path: Vec<Part>,
+    dotted: Option<Box<Dotted>>,
 }
+
+/// A name with dots, whose lack of quotes would explain an error.
+#[derive(Debug)]
+struct Dotted {
+    name: String,
+    /// The number of segments of the error's path that follow the name's first part.
+    below: usize,
+}
+
+/// The most names that an error lists. Nobody reads a longer list.
+const MAX_LISTED: usize = 50;
+
+/// Where to look for a name that is like no known one.
+pub const RENAMED: &str = "CHANGELOG.md lists the names that have changed";
 
 /// The keys of a step that are independent of its action.
 const OF_STEPS: &[&str] = &[
@@ -121,7 +144,7 @@ const OF_STEPS: &[&str] = &[
 
 impl ReadError {
     fn new(what: ErrorKind) -> Self {
-        ReadError { what, place: None, path: Vec::new() }
+        ReadError { what, place: None, path: Vec::new(), dotted: None }
     }
 
     /// Adds an outer segment to the path. The innermost segment determines the span.
@@ -131,12 +154,45 @@ impl ReadError {
         self
     }
 
+    /// Returns the name that would avoid this error in the value of `entry`, whose key the author has chosen.
+    fn dotted(&self, entry: &Entry) -> Option<Dotted> {
+        let Value::Table(table) = &entry.node.value else { return None };
+        let (second, keys) = match (&self.what, &self.path[..]) {
+            (ErrorKind::WrongType { .. }, []) => (table.entries.first()?, None),
+            (ErrorKind::WrongType { got: "a table", .. }, [Part::Key(key)]) => {
+                (table.get(key)?, Some(&[][..]))
+            }
+            (ErrorKind::UnknownKey { key, known }, [_]) => (table.get(key)?, Some(*known)),
+            _ => return None,
+        };
+        Some(Dotted { name: dotted::name(&entry.key, second, keys)?, below: self.path.len() })
+    }
+
+    /// Returns the help that shows a name with dots in quotes.
+    fn quoting(&self) -> Option<String> {
+        let Dotted { name, below } = self.dotted.as_deref()?;
+        let owner = &self.path[..self.path.len() - below - 1];
+        let keys = owner.iter().rev().map_while(|part| match part {
+            Part::Key(key) => Some(key.as_str()),
+            Part::Index(_) => None,
+        });
+        let mut keys: Vec<_> = keys.collect();
+        keys.reverse();
+        // Only a table outside of all lists has a header of its own.
+        let has_header = *below > 0 && keys.len() == owner.len();
+        let written = match has_header {
+            true => format!("[{}]", dotted::path(keys.into_iter().chain([name.as_str()]))),
+            false => dotted::path(keys.pop().into_iter().chain([name.as_str()])),
+        };
+        Some(dotted::help(name, &written))
+    }
+
     fn report(&self, place: Place, found: &mut Findings) {
         let last = self.path.iter().rev().find_map(|part| match part {
             Part::Key(key) => Some(key.as_str()),
             Part::Index(_) => None,
         });
-        match &self.what {
+        let problem = match &self.what {
             ErrorKind::Custom(message) => found.add(place, message),
             ErrorKind::EmptyTable => found.add(place, "expected a string, found a table"),
             // A type's description of what it expects may end in an example, which becomes the help.
@@ -173,7 +229,8 @@ impl ReadError {
                     "[[step]]" => OF_STEPS,
                     _ => &[],
                 };
-                let known: Vec<_> = known.iter().chain(others).copied().collect();
+                let known = known.iter().filter(|it| !(table.is_empty() && NOT_KEYS.contains(it)));
+                let known: Vec<_> = known.chain(others).copied().collect();
                 let message = format!("unknown key `{key}` {owner}");
                 if key == "program" && table.starts_with("[readers.") {
                     let help = "a reader is simulated. Put a program that reads without a group under [producers]";
@@ -183,12 +240,19 @@ impl ReadError {
                 }
             }
         };
+        if let Some(quoting) = self.quoting() {
+            let other = problem.help.take().map(|help| format!("\notherwise: {help}"));
+            problem.help(quoting + &other.unwrap_or_default());
+        }
     }
 }
 
 fn suggest(word: &str, known: &[&'static str]) -> String {
     let near = did_you_mean(word, known.iter().copied());
-    near.unwrap_or_else(|| format!("expected one of: {}", known.join(", ")))
+    near.unwrap_or_else(|| match known.len() {
+        0..=MAX_LISTED => format!("expected one of: {}; {RENAMED}", known.join(", ")),
+        _ => format!("`retrial explain` lists those that exist, and {RENAMED}"),
+    })
 }
 
 /// Returns a table's name for messages: `[producers.shop]`, `[[step]]`, or `start` for an inline table.
@@ -198,12 +262,12 @@ fn table_name(path: &[Part]) -> String {
     let mut names = Vec::new();
     for part in path {
         match part {
-            Part::Index(_) => return format!("[[{}]]", names.join(".")),
+            Part::Index(_) => return format!("[[{}]]", dotted::path(names)),
             Part::Key(key) if IN_LINE.contains(&key.as_str()) => return format!("`{key}`"),
             Part::Key(key) => names.push(key.as_str()),
         }
     }
-    if names.is_empty() { String::new() } else { format!("[{}]", names.join(".")) }
+    if names.is_empty() { String::new() } else { format!("[{}]", dotted::path(names)) }
 }
 
 impl fmt::Display for ReadError {
@@ -288,8 +352,18 @@ impl<'t> Reader<'t> {
         Reader { value, place: *place, header: *key_place }
     }
 
-    fn entries(self, table: &'t Table) -> Entries<'t> {
-        Entries { entries: table.entries.iter(), next: None }
+    /// Visits a table. `has_names` is true if the author chooses its keys.
+    fn table<'de, V: Visitor<'de>>(
+        self,
+        table: &'t Table,
+        has_names: bool,
+        visitor: V,
+    ) -> Result<V::Value, ReadError> {
+        let entries = Entries { entries: table.entries.iter(), next: None, has_names };
+        // A missing key is reported at the table's header.
+        let at_header =
+            |error: ReadError| ReadError { place: error.place.or(Some(self.header)), ..error };
+        visitor.visit_map(entries).map_err(at_header)
     }
 }
 
@@ -306,15 +380,16 @@ impl<'de> Deserializer<'de> for Reader<'_> {
                 "{written}: dates, non-finite numbers and integers beyond 64 bits are not supported"
             )))),
             Value::List(list) => visitor.visit_seq(Elements { list, next: 0 }),
-            Value::Table(table) => {
-                visitor.visit_map(self.entries(table)).map_err(|error| ReadError {
-                    // A missing key is reported at the table's header.
-                    place: error.place.or(Some(self.header)),
-                    ..error
-                })
-            }
+            Value::Table(table) => self.table(table, false, visitor),
         };
         read.map_err(|error| ReadError { place: error.place.or(Some(self.place)), ..error })
+    }
+
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
+        match self.value {
+            Value::Table(table) => self.table(table, true, visitor),
+            _ => self.deserialize_any(visitor),
+        }
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
@@ -363,7 +438,7 @@ impl<'de> Deserializer<'de> for Reader<'_> {
 
     forward_to_deserialize_any! {
         bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
-        unit_struct seq tuple tuple_struct map struct identifier ignored_any
+        unit_struct seq tuple tuple_struct struct identifier ignored_any
     }
 }
 
@@ -391,6 +466,7 @@ fn kind(name: &str) -> String {
 struct Entries<'t> {
     entries: std::slice::Iter<'t, Entry>,
     next: Option<&'t Entry>,
+    has_names: bool,
 }
 
 impl<'de> MapAccess<'de> for Entries<'_> {
@@ -410,7 +486,12 @@ impl<'de> MapAccess<'de> for Entries<'_> {
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, ReadError> {
         let entry = self.next.expect("serde asks for the key first");
         let read = seed.deserialize(Reader::of(entry));
-        read.map_err(|error| error.within(Part::Key(entry.key.clone()), entry.node.place))
+        read.map_err(|mut error| {
+            if self.has_names && error.dotted.is_none() {
+                error.dotted = error.dotted(entry).map(Box::new);
+            }
+            error.within(Part::Key(entry.key.clone()), entry.node.place)
+        })
     }
 }
 

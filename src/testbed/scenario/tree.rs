@@ -291,6 +291,9 @@ pub(crate) const ABOUT: [&str; 9] = [
     "exercise",
 ];
 
+/// The fields of a plan that are no keys of a file: loading fills them in.
+pub(crate) const NOT_KEYS: [&str; 2] = ["name", "folder"];
+
 /// The top-level tables whose keys are names chosen by the author.
 pub(crate) const NAMED: [&str; 8] =
     ["topics", "producers", "groups", "readers", "callers", "inputs", "services", "servers"];

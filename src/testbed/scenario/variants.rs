@@ -8,7 +8,7 @@ use retrial_types::SortedMap;
 use super::problem::{Findings, Place};
 use super::stages::{self, Origin};
 use super::tree::{Entry, NAMED, Node, Table, Value};
-use super::{glossary::did_you_mean, metadata::VariantForm, read::read};
+use super::{dotted, glossary::did_you_mean, metadata::VariantForm, read::read};
 
 /// The top-level keys that variants and `--set` can change. The others apply to the scenario as a whole.
 const SECTIONS: [&str; 17] = [
@@ -85,8 +85,13 @@ fn exists(root: &Table, section: &str, named: &Entry, found: &mut Findings) -> b
     }
     let names = there.map(|table| table.entries.as_slice()).unwrap_or_default();
     let known: Vec<&str> = names.iter().map(|entry| entry.key.as_str()).collect();
-    let message = format!("there is no [{section}.{}] to change", named.key);
-    let near = did_you_mean(&named.key, known.iter().copied());
+    let message = format!("there is no [{}] to change", dotted::path([section, &named.key]));
+    let first_part = format!("{}.", named.key);
+    let quoting = known
+        .iter()
+        .find(|name| name.starts_with(&first_part))
+        .map(|name| dotted::help(name, &dotted::path([section, name])));
+    let near = quoting.or_else(|| did_you_mean(&named.key, known.iter().copied()));
     let help = near.unwrap_or_else(|| match known.is_empty() {
         true => format!("the scenario has no {section}"),
         false => format!("defined in this file: {}", known.join(", ")),

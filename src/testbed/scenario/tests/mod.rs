@@ -4,6 +4,7 @@ mod bad;
 mod compose;
 mod glossary;
 mod good;
+mod hints;
 mod keys;
 mod mutated;
 mod names;

@@ -4,6 +4,7 @@ use retrial_plan::{Link, NodeRef, RecordAt, Reference, Subject};
 use retrial_types::TopicPartition;
 
 use super::names::{Names, partition};
+use crate::dotted::{self, toml_key};
 use crate::glossary::did_you_mean;
 use crate::problem::{Findings, Place};
 
@@ -98,11 +99,16 @@ impl References<'_> {
         }
         let all = self.names.all(allowed);
         let near = did_you_mean(name, all.iter().map(String::as_str));
-        let help = near.unwrap_or_else(|| match all.len() {
+        let mut help = near.unwrap_or_else(|| match all.len() {
             0 => format!("expected {}, but the file defines none", nouns(allowed)),
             1..=12 => format!("defined in this file: {}", all.join(", ")),
             _ => format!("expected {}", nouns(allowed)),
         });
+        // `[topics.app.config]` is valid, but defines `app`.
+        if name.split_once('.').is_some_and(|(first, _)| all.iter().any(|it| it == first)) {
+            help +=
+                &format!("\n{}", dotted::help(name, &format!("{} in its header", toml_key(name))));
+        }
         found.add(place, format!("there is no `{name}`")).help(help);
     }
 
