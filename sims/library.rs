@@ -276,3 +276,10 @@ fn a_member_may_commit_when_it_is_stopped_but_not_go_on() {
     };
     assert_fails(sim.member_code("billing", ignores_errors), &["ignored `Error::Stopped`"]);
 }
+
+#[test]
+fn a_sim_has_the_limits_of_a_scenario_file() {
+    let sim = Sim::new(1).topic("orders", 1).producer("shop", "orders", 1_000_000);
+    assert_fails(sim.set("producers.shop.value", "x".repeat(2_000)), &["1073741824 are allowed"]);
+    assert_fails(Sim::load("/dev/zero"), &["too large for a scenario"]);
+}

@@ -1,5 +1,6 @@
 //! The builder. It writes a scenario file with overrides, so a plan has the same defaults and errors as in the command line.
 
+use std::io::{self, Read as _};
 use std::{fmt, fs, ops::RangeInclusive, path::Path, sync::Arc, time::Duration};
 
 use retrial_plan::{
@@ -48,7 +49,9 @@ impl Sim {
     #[track_caller]
     pub fn load(path: impl AsRef<Path>) -> Sim {
         let file = path.as_ref().display().to_string();
-        match fs::read_to_string(&path) {
+        // One extra byte lets the loader detect that the file is too large.
+        let limit = Scenario::MAX_BYTES as u64 + 1;
+        match fs::File::open(&path).and_then(|open| io::read_to_string(open.take(limit))) {
             Ok(text) => Sim { file, ..Sim::from_toml(&text) },
             Err(error) => panic!("cannot read {file}: {error}"),
         }

@@ -428,6 +428,9 @@ impl ProducerPlan {
     /// The value that `retrial check` sends if it has no sample. The second field tells a copy of it from a mention of its id.
     pub const MADE_UP_VALUE: &'static str = r#"{"id": "record-{i}", "origin": "retrial"}"#;
 
+    /// The size of a large record. The lowest default limit is librdkafka's `message.max.bytes` of 1,000,000.
+    pub const LARGE_BYTES: usize = 900_000;
+
     /// The default value of a malformed record. It is not valid as JSON, Protobuf or Confluent's wire format. No program writes
     /// it by chance, so an output that has it is a copy.
     pub const MALFORMED_VALUE: &'static str = "malformed_by_retrial";

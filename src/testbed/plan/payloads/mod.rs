@@ -11,7 +11,8 @@ mod unusual;
 use serde_json::Value;
 
 pub use generator::{Generated, Generator, Invalid};
-pub use placeholder::{render, unknown_placeholder};
+pub use placeholder::{render, rendered_bytes, unknown_placeholder};
+pub use unusual::most_unusual_bytes;
 
 use crate::SchemaPlan;
 

@@ -1,6 +1,6 @@
 //! The placeholders of a producer's templates, besides the record's number.
 
-use std::cell::OnceCell;
+use std::{cell::OnceCell, collections::BTreeMap};
 
 use crate::{Span, TextTemplate};
 use jiff::Timestamp;
@@ -146,4 +146,26 @@ pub fn render(
     Values::new(sender, number, now, samples)
         .render(template)
         .unwrap_or_else(|_| template.render(number))
+}
+
+/// Returns the length of all these templates once they are rendered for one record or request. It does not render them, because
+/// a template that repeats `{sample}` can be larger than memory.
+pub fn rendered_bytes(
+    sender: &str,
+    number: u64,
+    now: i64,
+    templates: &[&TextTemplate],
+    samples: &[TextTemplate],
+) -> u64 {
+    let values = Values::new(sender, number, now, samples);
+    let length = |inside: &str| Some(values.expand(Placeholder::parse(inside)?).ok()?.len());
+    let (mut lengths, mut bytes) = (BTreeMap::new(), 0);
+    for template in templates {
+        let rest = template.render_with(number, &mut |inside| {
+            bytes += (*lengths.entry(inside.to_owned()).or_insert_with(|| length(inside)))? as u64;
+            Some(String::new())
+        });
+        bytes += rest.len() as u64;
+    }
+    bytes
 }

@@ -8,6 +8,13 @@ const MAX_FIELDS: usize = 12;
 const LONG_TEXT: usize = 70_000;
 const UNKNOWN_FIELD: &str = "added_by_retrial";
 
+/// Returns the most bytes that all variations of a record of this size have together.
+pub fn most_unusual_bytes(record: u64) -> u64 {
+    // One variation adds a field. Each field has two extremes, of which one may be long, is null, and is missing.
+    let (variations, padding) = (1 + 4 * MAX_FIELDS, MAX_FIELDS * LONG_TEXT);
+    record.saturating_mul(variations as u64).saturating_add(padding as u64)
+}
+
 /// Returns the variations of a value, each with a phrase such as `lacks /amount`. The mildest come first.
 ///
 /// `next` is another record from the same template. The fields in which the two differ are ids, and stay as they are, because

@@ -9,6 +9,7 @@ mod keys;
 mod mutated;
 mod names;
 mod programs;
+mod record_bytes;
 mod roundtrip;
 mod user_files;
 

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::problem::{Findings, Place};
 
-const MAX_REQUESTS: i64 = 10_000;
+pub(super) const MAX_REQUESTS: i64 = 10_000;
 const MAX_RETRIES: i64 = 100;
 
 pub(super) fn caller(

@@ -12,6 +12,7 @@ mod hosts;
 mod names;
 mod payloads;
 pub(crate) mod programs;
+mod record_bytes;
 mod references;
 mod servers;
 mod services;

@@ -3,7 +3,7 @@
 use retrial_plan::payloads::{Formats, Generator, Invalid, NoSchemas};
 use retrial_plan::{Format, Plan, ProducerPlan, ServiceKind, ServicePlan, TextTemplate};
 
-use super::{clients::MAX_RECORDS, cursor::Cursor};
+use super::{clients::MAX_RECORDS, cursor::Cursor, record_bytes::record_bytes};
 use crate::files::{MAX_EMBEDDED_BYTES, SampleLines};
 use crate::problem::{Findings, Place};
 use crate::tree::Table;
@@ -12,6 +12,7 @@ pub(crate) fn payloads(plan: &Plan, root: &Table, lines: &SampleLines, found: &m
     let top = Cursor { table: root, header: Place::default() };
     let mut room = Room(Some(MAX_EMBEDDED_BYTES));
     let mut schemas = registry(plan, top.inner("services"), &mut room, found);
+    let fits = record_bytes(plan, top, schemas.as_deref_mut(), found);
     for (name, producer) in plan.producers.iter().filter(|(_, it)| !it.is_program()) {
         let at = top.inner("producers").inner(name);
         keys(producer, at, found);
@@ -24,7 +25,7 @@ pub(crate) fn payloads(plan: &Plan, root: &Table, lines: &SampleLines, found: &m
             }
         }
         // Too many records are reported elsewhere.
-        let is_sane = producer.records <= MAX_RECORDS.unsigned_abs();
+        let is_sane = fits && producer.records <= MAX_RECORDS.unsigned_abs();
         let formats = match &mut schemas {
             Some(schemas) => &mut **schemas,
             None if producer.has_schema() => continue,

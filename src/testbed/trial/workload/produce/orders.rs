@@ -17,8 +17,6 @@ use retrial_types::Timestamp;
 
 use super::{Run, header};
 
-/// The size of a large record. The lowest default limit is librdkafka's `message.max.bytes` of 1,000,000.
-const LARGE_BYTES: usize = 900_000;
 /// How many records are searched for the next one with a hot key.
 const MAX_KEYS: usize = 1_000;
 /// The time between two records of a serial run.
@@ -226,7 +224,7 @@ fn new_key(key: &[u8], format: &Format) -> Bytes {
 /// Makes a record large without changing what it means.
 fn pad(record: &mut ProducerRecord) {
     let value = record.value.as_deref().unwrap_or_default();
-    let padding = " ".repeat(LARGE_BYTES.saturating_sub(value.len()));
+    let padding = " ".repeat(ProducerPlan::LARGE_BYTES.saturating_sub(value.len()));
     match value {
         [b'{', rest @ ..] => record.value = Some([b"{", padding.as_bytes(), rest].concat().into()),
         _ => record.headers.push(header("padding".to_owned(), padding)),
