@@ -218,7 +218,7 @@ fn with_idle_settings(trial: &Trial, before: &Verdicts) -> Vec<Case> {
 
 /// Law 3: a violation has a suspect, and a verdict holds only if each suspect has an exclusion that the trace bears out.
 fn with_second_opinion(trial: &Trial, verdicts: &Verdicts) -> Vec<Case> {
-    let text = write_trace(trial, &Origin::default());
+    let text = write_trace(trial, &Origin::default(), "test");
     let [trace, outputs] = ["orders", "invoices"].map(|topic| Trace::read(&text, topic));
     let cases = trace.suspects().map(|(name, mut suspects)| {
         let guarantee: Guarantee = serde_json::from_value(name.into()).unwrap();

@@ -108,7 +108,7 @@ impl Seen {
         let report = Report::new(run_trial(&plan, None, seed));
         let parse = |line: &str| serde_json::from_str::<Value>(line).unwrap();
         let lines = run_lines(&report, &Origin::default()).lines().map(parse).collect();
-        let trace = write_trace(&report.trial, &Origin::default());
+        let trace = write_trace(&report.trial, &Origin::default(), "test");
         let is_needed = |line: &&str| {
             ["trial", "machine", "program", "final"]
                 .iter()

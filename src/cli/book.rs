@@ -10,6 +10,9 @@ use super::page::{RecordedRun, page, run_all};
 use super::scenarios::{self, Loaded};
 use super::{args::Book, exit::Exit, lessons, outputs, streams::Streams};
 
+/// The size limit of a file of translations.
+const MAX_TRANSLATION_BYTES: u64 = 16 << 20;
+
 /// The link from a page to its translation.
 struct OtherLanguage {
     name: &'static str,
@@ -35,7 +38,11 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     }
     for texts in args.lessons.iter().map(|dir| dir.join(lessons::CHINESE_FILE)) {
         if texts.is_file() {
-            let file = String::from_utf8(scenarios::read(&texts, u64::MAX)?);
+            let file = String::from_utf8(scenarios::read_whole(
+                &texts,
+                MAX_TRANSLATION_BYTES,
+                "translations",
+            )?);
             let added = file.map_err(anyhow::Error::new).and_then(|it| Ok(chinese.add(&it)?));
             added.map_err(|error| anyhow!("{}: {error}", texts.display()))?;
         }

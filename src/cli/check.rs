@@ -112,7 +112,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         limits: &limits,
         programs: Programs::of(&plan),
         source: source(args),
-        shard: shard(&text, plan.run.seed, &options),
+        shard: shard(&text, plan.run.seed, &options, streams.build),
         pending: pending(args, found.as_ref(), text, &streams.consent.given),
         announced: RefCell::default(),
     };
@@ -149,13 +149,12 @@ fn pending(args: &Check, found: Option<&Discovered>, overridden: String, given: 
 }
 
 /// Describes the shard that runs here; `None` if the check is not split. `scenario` has references in place of secrets.
-fn shard(scenario: &str, seed: u64, options: &Options) -> Option<Shard> {
+fn shard(scenario: &str, seed: u64, options: &Options, build: &str) -> Option<Shard> {
     let retrial_search::Shard { index, count } =
         Some(options.shard).filter(|shard| shard.count > 1)?;
     let shared =
         Options { shard: retrial_search::Shard { index: 0, count }, threads: 1, ..options.clone() };
-    let hash =
-        xxh3_64(format!("{} {seed} {shared:?} {scenario}", env!("CARGO_PKG_VERSION")).as_bytes());
+    let hash = xxh3_64(format!("{build} {seed} {shared:?} {scenario}").as_bytes());
     Some(Shard { index, count, check: format!("{hash:016x}"), reference: None })
 }
 
@@ -166,7 +165,7 @@ pub(super) fn merge(
 ) -> anyhow::Result<Exit> {
     let read = |file: &PathBuf| -> anyhow::Result<_> {
         let report: CheckReport =
-            serde_json::from_slice(&scenarios::read(file, MAX_FILE_BYTES)?)
+            serde_json::from_slice(&scenarios::read_whole(file, MAX_FILE_BYTES, "a report")?)
                 .with_context(|| format!("{} is not the {JSON} of a check", file.display()))?;
         Ok((file.display().to_string(), report))
     };

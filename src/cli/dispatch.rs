@@ -2,8 +2,10 @@
 
 use std::{ffi::OsString, io};
 
-use clap::{FromArgMatches, error::ErrorKind};
+use clap::FromArgMatches;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use retrial_report::Charset;
+use retrial_scenario::{RENAMED, nearest};
 
 use super::args::{self, Args, Subcommands};
 use super::consent::Consent;
@@ -40,6 +42,7 @@ fn dispatch<A: Into<OsString> + Clone>(
     mut streams: Streams,
 ) -> Exit {
     super::programs::install();
+    streams.build = version;
     let words: Vec<OsString> = args.into_iter().map(Into::into).collect();
     if let Err(error) = separator::require(&words) {
         return report_error(&error, &mut streams);
@@ -48,7 +51,7 @@ fn dispatch<A: Into<OsString> + Clone>(
     let command = matches.iter().find_map(|it| it.subcommand_name()).unwrap_or_default().to_owned();
     let mut args = match matches.and_then(|matches| Args::from_arg_matches(&matches)) {
         Ok(args) => args,
-        Err(error) => return print_usage(&error, &mut streams),
+        Err(error) => return print_usage(error, &mut streams),
     };
     if args.ascii {
         streams.charset = Charset::Ascii;
@@ -104,7 +107,8 @@ fn finish(ended: anyhow::Result<Exit>, streams: &mut Streams) -> Exit {
 }
 
 /// Prints a clap "error": help and version go to standard output and succeed; anything else is a usage error.
-fn print_usage(error: &clap::Error, streams: &mut Streams) -> Exit {
+fn print_usage(mut error: clap::Error, streams: &mut Streams) -> Exit {
+    correct_tip(&mut error);
     let text = error.render().ansi().to_string();
     let (written, exit) = match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
@@ -113,6 +117,28 @@ fn print_usage(error: &clap::Error, streams: &mut Streams) -> Exit {
         _ => (streams.eprint(&text), Exit::BadInput),
     };
     finish(written.map(|()| exit).map_err(Into::into), streams)
+}
+
+/// Keeps clap's suggestion for an unknown flag only if it corrects a typing error. Clap also offers `--out` for `--output`.
+fn correct_tip(error: &mut clap::Error) {
+    let text = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let [wrong, near] = [ContextKind::InvalidArg, ContextKind::SuggestedArg].map(text);
+    let Some(wrong) = wrong.strip_prefix("--") else { return };
+    let near = near.trim_start_matches('-');
+    let is_typo = near.starts_with(wrong) || nearest(wrong, [near]).is_some();
+    if error.kind() != ErrorKind::UnknownArgument || is_typo {
+        return;
+    }
+    // The usage line is that of the suggested flag.
+    if error.remove(ContextKind::SuggestedArg).is_some() {
+        error.remove(ContextKind::Usage);
+    }
+    let mut tips = match error.remove(ContextKind::Suggested) {
+        Some(ContextValue::StyledStrs(tips)) => tips,
+        _ => Vec::new(),
+    };
+    tips.push(RENAMED.into());
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
 }
 
 /// Reports the error that stopped a command. It counts as bad input, unless it is a broken pipe.

@@ -63,10 +63,11 @@ impl HuntJournal {
     }
 
     fn read(file: &Path) -> anyhow::Result<HuntJournal> {
-        let bytes = scenarios::read(file, MAX_BYTES)?;
-        let not_journal = || format!("{} is not a hunt journal", file.display());
-        let journal: HuntJournal = serde_json::from_slice(&bytes).with_context(not_journal)?;
-        ensure!(journal.summary.found.iter().all(|found| !found.seeds.is_empty()), not_journal());
+        let bytes = scenarios::read_whole(file, MAX_BYTES, "a hunt journal")?;
+        let wrong = || format!("{} is not a hunt journal", file.display());
+        let journal: HuntJournal = serde_json::from_slice(&bytes).with_context(wrong)?;
+        let is_whole = journal.summary.found.iter().all(|found| !found.seeds.is_empty());
+        ensure!(is_whole, "{}: a finding has no seed", wrong());
         Ok(journal)
     }
 

@@ -1,19 +1,36 @@
 //! `retrial replay`: reruns the trials of a trace file, and compares them with the recording.
 
+use std::{fs::File, io::BufReader};
+
 use anyhow::Context;
 use retrial_report::viewer::{Page, PageRun};
-use retrial_report::{BASE, Notices, Tally, closing, logs, moment, read_trace, trial_page};
+use retrial_report::{
+    BASE, MAX_TRACE_BYTES, Notices, Tally, closing, logs, moment, read_trace, trial_page,
+};
 
 use super::page::{RecordedRun, run_traced};
 use super::{args::Replay, exit::Exit, outputs, scenarios, streams::Streams};
 
 /// Returns the exit code that `run` would, or 3 if a trial did not repeat exactly.
-#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the closing line")]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "the user's file, and wall-clock time for the closing line"
+)]
 pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exit> {
     outputs::check(&[("--html", args.html.as_deref())], std::slice::from_ref(&args.file))?;
-    let bytes = scenarios::read(&args.file, u64::MAX)?;
-    let mut recordings =
-        read_trace(&bytes).with_context(|| format!("failed to read {}", args.file.display()))?;
+    let failed = || format!("failed to read {}", args.file.display());
+    let file = File::open(&args.file).with_context(failed)?;
+    // A pipe has no size, so reading counts the bytes too.
+    let size = file.metadata().with_context(failed)?.len();
+    scenarios::check_size(&args.file, size, MAX_TRACE_BYTES, "a trace")?;
+    let mut recordings = read_trace(BufReader::new(file)).with_context(failed)?;
+    if let Some(other) = recordings.iter().find_map(|it| it.other_version(streams.build)) {
+        streams.eprint(&format!(
+            "warning: {} was written by {other}, and this is another version, {}, so its trial may differ\n",
+            args.file.display(),
+            streams.build
+        ))?;
+    }
     for recording in &mut recordings {
         let located = recording.locate(&args.file);
         located.with_context(|| format!("failed to replay {}", args.file.display()))?;
@@ -51,6 +68,9 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             )),
             Some(difference) => {
                 comparison.push_str(&format!("✗ {variant}: not the same trace: {difference}\n"));
+                if let Some(other) = recording.other_version(streams.build) {
+                    comparison.push_str(&format!("  to repeat it exactly, use {other}\n"));
+                }
                 exit = exit.worst(Exit::NotDeterministic);
             }
         }

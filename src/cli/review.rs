@@ -47,8 +47,12 @@ impl Pending {
     fn read(directory: &Path) -> anyhow::Result<Pending> {
         let file = directory.join(PATCHES);
         if file.exists() {
-            serde_json::from_slice(&scenarios::read(&file, MAX_BYTES)?)
-                .with_context(|| format!("{} is damaged, so run the check again", file.display()))
+            serde_json::from_slice(&scenarios::read_whole(
+                &file,
+                MAX_BYTES,
+                "the patches of a check",
+            )?)
+            .with_context(|| format!("{} is damaged, so run the check again", file.display()))
         } else if directory.join(JSON).exists() {
             Ok(Pending::default())
         } else {

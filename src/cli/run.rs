@@ -337,7 +337,7 @@ fn report_in_full(
     }
     let shown: Vec<_> = ran.iter().map(|(report, _)| report).collect();
     streams.print(&closing(&shown, notices, &loaded.origin, began.elapsed(), &layout))?;
-    write_files(args, loaded, &ran)?;
+    write_files(args, loaded, &ran, streams.build)?;
     if let Some(file) = &args.junit {
         junit.write(file, began.elapsed())?;
     }
@@ -345,11 +345,16 @@ fn report_in_full(
 }
 
 /// Writes the files of `--trace` and `--html`.
-fn write_files(args: &Run, loaded: &Loaded, ran: &[RecordedRun]) -> anyhow::Result<()> {
+fn write_files(
+    args: &Run,
+    loaded: &Loaded,
+    ran: &[RecordedRun],
+    build: &str,
+) -> anyhow::Result<()> {
     let Loaded { scenario, origin } = loaded;
     if let Some(file) = &args.trace {
         let text: String =
-            ran.iter().map(|(report, _)| write_trace(&report.trial, origin)).collect();
+            ran.iter().map(|(report, _)| write_trace(&report.trial, origin, build)).collect();
         outputs::write(file, &text).context("failed to write the trace")?;
     }
     if let Some(file) = &args.html {

@@ -34,6 +34,21 @@ pub(super) fn read(file: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Reads a file that may have at most `limit` bytes. `what` names its content in the error: "a report".
+pub(super) fn read_whole(file: &Path, limit: u64, what: &str) -> anyhow::Result<Vec<u8>> {
+    let bytes = read(file, limit + 1)?;
+    check_size(file, bytes.len() as u64, limit, what)?;
+    Ok(bytes)
+}
+
+/// Fails if a file of this size is too large.
+pub(super) fn check_size(file: &Path, size: u64, limit: u64, what: &str) -> anyhow::Result<()> {
+    if size > limit {
+        bail!("{}: the file is too large for {what}: {limit} bytes are allowed", file.display());
+    }
+    Ok(())
+}
+
 /// Creates or replaces a file, whole or not at all.
 pub(super) fn write(file: &Path, text: &str) -> anyhow::Result<()> {
     retrial_scenario::replace_file(file, text.as_bytes())

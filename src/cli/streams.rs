@@ -25,6 +25,8 @@ pub(super) struct Streams<'a> {
     pub charset: Charset,
     /// What the scenarios of this command may do.
     pub consent: Consent,
+    /// The text of `--version`. It has the commit, because two commits of one version may give different trials.
+    pub build: &'static str,
 }
 
 impl<'a> Streams<'a> {
@@ -44,6 +46,7 @@ impl<'a> Streams<'a> {
             width,
             charset: Charset::Unicode,
             consent: Consent::default(),
+            build: env!("CARGO_PKG_VERSION"),
         }
     }
 

@@ -299,7 +299,7 @@ impl<'s, 'io> Collector<'s, 'io> {
                 case.first_failure.add(report, &self.layout);
             }
             if self.options.trace.is_some() {
-                self.traces.add(position.run, write_trace(trial, &case.origin));
+                self.traces.add(position.run, write_trace(trial, &case.origin, self.streams.build));
             }
         }
         if position.times > 1 {

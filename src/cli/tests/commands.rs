@@ -197,6 +197,20 @@ fn a_trace_replays_and_a_forged_one_is_caught() {
 }
 
 #[test]
+fn only_a_trace_of_another_build_says_that_its_trial_may_differ() {
+    let (dir, small) = small();
+    let file = dir.path().join("small.trace");
+    let shown = file.to_str().unwrap();
+    output_of(&["run", &small, "--trace", shown]);
+    assert_eq!(retrial(&["replay", shown]).2, "");
+    let other = text_of(&file).replace("\"build\":\"", "\"build\":\"0.0.1 (c0ffee) ");
+    scenarios::write(&file, &other).unwrap();
+    let (exit, out, err) = retrial(&["replay", shown]);
+    assert_eq!(exit, Exit::AsExpected, "{out}");
+    assert_has(&err, &["written by retrial 0.0.1 (c0ffee)", "its trial may differ"]);
+}
+
+#[test]
 fn a_replay_stops_at_a_moment_and_shows_the_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let trace = dir.path().join("lesson.trace");

@@ -69,7 +69,7 @@ pub use sweep::{
 pub use tally::{Failure, Tally};
 pub use text::count;
 pub use timeline::{Line, timeline, timeline_lines};
-pub use trace::{read_trace, write_trace};
+pub use trace::{MAX_TRACE_BYTES, read_trace, write_trace};
 pub use verdicts::{expectations, variant_line};
 
 #[cfg(test)]

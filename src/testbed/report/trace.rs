@@ -4,6 +4,7 @@
 //! system call of a real program. The header suffices to rerun the trial; the rest shows where a repetition differs. A file may hold several recordings in a
 //! row.
 
+use std::io::{BufRead, Read as _};
 use std::{collections::BTreeMap, fmt, path::Path, sync::Arc};
 
 use retrial_history::{Event, SystemLog};
@@ -17,13 +18,22 @@ use super::{Notices, Origin, engine, repeat::system_difference, sentence::senten
 /// Version of the format.
 const VERSION: u32 = 1;
 
+/// The most bytes of a trace file. A replay keeps it in memory.
+pub const MAX_TRACE_BYTES: u64 = 4 << 30;
+
+/// The most bytes of a line. It is far more than a plan or an event has, and ends the reading of a file that is no trace.
+const MAX_LINE_BYTES: u64 = 64 << 20;
+
 /// A trial as a trace file holds it: a header, and a line for each event.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Recording {
     #[serde(rename = "retrial-trace")]
     version: u32,
-    /// The build that wrote it.
+    /// The name and version of the program that wrote it.
     engine: String,
+    /// Its `--version`, which also has the commit. The first release did not record it.
+    #[serde(default)]
+    build: Option<String>,
     #[serde(flatten)]
     pub origin: Origin,
     pub variant: Option<String>,
@@ -88,13 +98,14 @@ impl fmt::Display for BadTrace {
 
 impl std::error::Error for BadTrace {}
 
-/// Returns a trace file: a header with the plan, and a line of JSON for each event.
-pub fn write_trace(trial: &Trial, origin: &Origin) -> String {
+/// Returns a trace file: a header with the plan, and a line of JSON for each event. `build` is the text of `--version`.
+pub fn write_trace(trial: &Trial, origin: &Origin, build: &str) -> String {
     let SystemLog { calls, loaded } = trial.history.system.clone().unwrap_or_default();
     let folder = std::path::absolute(&trial.plan.folder).ok();
     let header = Recording {
         version: VERSION,
         engine: engine(),
+        build: Some(build.to_owned()),
         origin: origin.clone(),
         variant: trial.variant.clone(),
         seed: trial.seed,
@@ -136,17 +147,11 @@ fn line(event: &Event) -> String {
 
 /// Parses a trace file. The plan in each header is validated like a scenario file, so every returned recording can be
 /// run.
-pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
-    let text = std::str::from_utf8(bytes).map_err(|error| {
-        let before = &bytes[..error.valid_up_to()];
-        let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
-        BadTrace { line, what: "not a trace: invalid UTF-8".to_owned() }
-    })?;
-    let mut lines = text.lines().enumerate().peekable();
+pub fn read_trace(input: impl BufRead) -> Result<Vec<Recording>, BadTrace> {
+    let mut lines = lines(input, MAX_TRACE_BYTES);
     let mut recordings = Vec::new();
-    while let Some((index, text)) = lines.next() {
-        let line = index + 1;
-        let mut recording: Recording = serde_json::from_str(text).map_err(|error| BadTrace {
+    while let Some((line, text)) = lines.next().transpose()? {
+        let mut recording: Recording = serde_json::from_str(&text).map_err(|error| BadTrace {
             line,
             what: format!(
                 "not the header of a trace written by `retrial run --trace`: {}",
@@ -166,12 +171,13 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
             let what = format!("the plan cannot be run: {}", problems.join("; "));
             return Err(BadTrace { line, what });
         }
-        for (index, event) in lines.by_ref().take(recording.events) {
-            serde_json::from_str::<IgnoredAny>(event).map_err(|error| BadTrace {
-                line: index + 1,
+        for event in lines.by_ref().take(recording.events) {
+            let (line, event) = event?;
+            serde_json::from_str::<IgnoredAny>(&event).map_err(|error| BadTrace {
+                line,
                 what: format!("not an event: {}", without_line(&error)),
             })?;
-            recording.lines.push(event.to_owned());
+            recording.lines.push(event);
         }
         let have = recording.lines.len();
         let want = recording.events;
@@ -179,9 +185,10 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
             let what = format!("the trace is truncated: {have} of {want} events");
             return Err(BadTrace { line, what });
         }
-        for (index, call) in lines.by_ref().take(recording.calls) {
-            let CallLine { call } = serde_json::from_str(call).map_err(|error| BadTrace {
-                line: index + 1,
+        for call in lines.by_ref().take(recording.calls) {
+            let (line, call) = call?;
+            let CallLine { call } = serde_json::from_str(&call).map_err(|error| BadTrace {
+                line,
                 what: format!("not a system call: {}", without_line(&error)),
             })?;
             recording.system.calls.push(call);
@@ -198,6 +205,32 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
         return Err(BadTrace { line: 1, what: "the file is empty".to_owned() });
     }
     Ok(recordings)
+}
+
+/// Reads lines with their numbers, and fails once they have more than `most` bytes.
+fn lines(
+    input: impl BufRead,
+    most: u64,
+) -> impl Iterator<Item = Result<(usize, String), BadTrace>> {
+    let mut input = input.take(most + 1);
+    (1..).map_while(move |line| {
+        let mut bytes = Vec::new();
+        let read = input.by_ref().take(MAX_LINE_BYTES + 1).read_until(b'\n', &mut bytes);
+        let text = match read {
+            Ok(0) => return None,
+            Err(error) => Err(error.to_string()),
+            Ok(_) if input.limit() == 0 => {
+                Err(format!("the file is too large for a trace: {most} bytes are allowed"))
+            }
+            Ok(length) if length as u64 > MAX_LINE_BYTES => Err(format!(
+                "the line is too large for a trace: {MAX_LINE_BYTES} bytes are allowed"
+            )),
+            Ok(_) => str::from_utf8(bytes.trim_ascii_end())
+                .map(str::to_owned)
+                .map_err(|_| "not a trace: invalid UTF-8".to_owned()),
+        };
+        Some(text.map(|text| (line, text)).map_err(|what| BadTrace { line, what }))
+    })
 }
 
 /// Returns the error without its line number, which is reported separately.
@@ -249,6 +282,14 @@ impl Recording {
         Ok(())
     }
 
+    /// Returns the version that wrote it, unless that is `build`. Only the same version is sure to repeat a trial.
+    pub fn other_version(&self, build: &str) -> Option<String> {
+        match &self.build {
+            Some(own) => (own != build).then(|| format!("retrial {own}")),
+            None => Some(format!("an earlier build of {}", self.engine)),
+        }
+    }
+
     /// Describes how a repeated trial differs from the recording; `None` if their digests are equal.
     pub fn difference(&self, again: &Trial) -> Option<String> {
         let digest = again.digest();
@@ -259,9 +300,6 @@ impl Recording {
             "seed {} gave trace {} when it was recorded and {digest} again",
             self.seed, self.digest
         );
-        if self.engine != engine() {
-            text.push_str(&format!("; recorded by {}, this is {}", self.engine, engine()));
-        }
         let mut recorded = self.lines.iter().cloned();
         let mut repeated = again.history.events.iter().map(line);
         let pairs = std::iter::repeat_with(|| [recorded.next(), repeated.next()]);
@@ -279,5 +317,18 @@ impl Recording {
                 .map(|why| format!("\n  the recorded run could not be repeated exactly: {why}")),
         );
         Some(text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufReader, repeat};
+
+    #[test]
+    fn endless_lines_are_refused_at_the_limit() {
+        let lines = super::lines(BufReader::new(repeat(b'\n')), 100);
+        let error = lines.collect::<Result<Vec<_>, _>>().unwrap_err();
+        let expected = "line 101: the file is too large for a trace: 100 bytes are allowed";
+        assert_eq!(error.to_string(), expected);
     }
 }

@@ -55,7 +55,7 @@ fn random_addresses_are_a_part_of_the_result() {
 #[test]
 fn a_trace_shows_every_event() {
     let trial = sample::lesson();
-    let trace = write_trace(&trial, &origin());
+    let trace = write_trace(&trial, &origin(), "1.0");
     let events: Vec<&str> = trace.lines().skip(1).collect();
     assert_eq!(events.len(), trial.history.events.len());
     assert_snapshot!(events.join("\n"));
@@ -64,19 +64,23 @@ fn a_trace_shows_every_event() {
 #[test]
 fn a_trace_file_carries_what_a_replay_needs() {
     let (lesson, failing_trial) = (sample::lesson(), sample::failing_trial());
-    let text = write_trace(&lesson, &origin()) + &write_trace(&failing_trial, &origin());
+    let text =
+        write_trace(&lesson, &origin(), "1.0") + &write_trace(&failing_trial, &origin(), "1.0");
     let recordings = read_trace(text.as_bytes()).unwrap();
     assert_eq!(recordings.len(), 2);
     assert_eq!(recordings[0].plan, lesson.plan);
     assert_eq!(recordings[1].seed, failing_trial.seed);
     assert_eq!(recordings[1].origin, origin());
     assert_eq!(recordings[0].difference(&lesson), None);
+    assert_eq!(recordings[0].other_version("1.0"), None);
+    assert_eq!(recordings[0].other_version("1.1").as_deref(), Some("retrial 1.0"));
 }
 
 #[test]
 fn a_replay_that_diverges_names_the_first_different_event() {
     let lesson = sample::lesson();
-    let recording = read_trace(write_trace(&lesson, &origin()).as_bytes()).unwrap().remove(0);
+    let recording =
+        read_trace(write_trace(&lesson, &origin(), "1.0").as_bytes()).unwrap().remove(0);
     let mut again = lesson;
     again.history.events[3].at += 1;
     let difference = recording.difference(&again).unwrap();
@@ -85,7 +89,7 @@ fn a_replay_that_diverges_names_the_first_different_event() {
 
 #[test]
 fn a_damaged_trace_is_rejected_with_its_line() {
-    let trace = write_trace(&sample::lesson(), &origin());
+    let trace = write_trace(&sample::lesson(), &origin(), "1.0");
     let cut: String = trace.lines().take(5).map(|line| format!("{line}\n")).collect();
     let error = |text: &str| read_trace(text.as_bytes()).unwrap_err().to_string();
     assert!(error(&cut).contains("line 1: the trace is truncated"));
@@ -101,7 +105,7 @@ fn plans_survive_the_trace_file() {
     let mut plan = sample::plan();
     plan.title = "quotes \" and \n line ends ✓".to_owned();
     trial.plan = Arc::new(plan);
-    let recording = read_trace(write_trace(&trial, &origin()).as_bytes()).unwrap().remove(0);
+    let recording = read_trace(write_trace(&trial, &origin(), "1.0").as_bytes()).unwrap().remove(0);
     assert_eq!(recording.plan, trial.plan);
 }
 
@@ -112,14 +116,14 @@ proptest! {
     fn a_damaged_trace_is_read_or_rejected(
         damages in vec((any::<Index>(), any::<Index>(), vec(any::<u8>(), 0..12)), 1..4),
     ) {
-        let mut bytes = write_trace(&sample::lesson(), &origin()).into_bytes();
+        let mut bytes = write_trace(&sample::lesson(), &origin(), "1.0").into_bytes();
         for (from, to, new) in damages {
             let (from, to) = (from.index(bytes.len() + 1), to.index(bytes.len() + 1));
             // Mostly a few bytes are replaced, sometimes many are removed.
             let end = if new.len() < 2 { to.max(from) } else { (from + 2).min(bytes.len()) };
             bytes.splice(from..end, new);
         }
-        match read_trace(&bytes) {
+        match read_trace(&bytes[..]) {
             Ok(recordings) => prop_assert!(!recordings.is_empty()),
             Err(bad) => prop_assert!(bad.line > 0 && !bad.what.is_empty()),
         }
