@@ -7,6 +7,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `settings`, `properties` | broker settings from `--set` and `--properties` |
+//! | `unused` | the keys of `--properties` that have no effect |
 //! | `security`, `first_user` | TLS, SASL and ACLs; `--add-scram` |
 //! | `directory`, `files` | the layout of the data directory; the file descriptor budget |
 //! | `cluster` | starts, runs and shuts down the nodes |
@@ -23,8 +24,7 @@ mod properties;
 mod security;
 mod settings;
 mod signals;
-
-use std::path::Path;
+mod unused;
 
 use anyhow::{Context, bail};
 use directory::Nodes;
@@ -63,7 +63,7 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
     {
         directory::check_prepared(data, nodes, node)?;
     }
-    let (config, security) = match settings(args, nodes.brokers)? {
+    let (config, security) = match settings(args, nodes.brokers, streams)? {
         Ok(both) => both,
         Err(errors) => {
             for SettingError { message, help } in errors {
@@ -114,15 +114,18 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
     Ok(exit)
 }
 
-/// Returns the configuration of all brokers, or every error in the settings.
+/// Returns the configuration of all brokers, or every error in the settings. Prints a warning for each that is skipped.
 fn settings(
     args: &Serve,
     brokers: u16,
+    streams: &mut Streams,
 ) -> anyhow::Result<Result<(BrokerConfig, Security), Vec<SettingError>>> {
     let mut given = Given::from_arguments(&args.settings);
     if let Some(file) = &args.properties {
-        let text = read_file(file).with_context(|| format!("failed to read {}", file.display()))?;
-        given.add_file(properties::read(&text));
+        given.add_file(properties::read(file)?);
+        for warning in unused::remove(&mut given, &args.listen) {
+            streams.eprint(&format!("warning: {warning}\n"))?;
+        }
     }
     let config = match settings::broker_config(given, &args.listen.name, brokers) {
         Ok(config) => config,
@@ -136,11 +139,6 @@ fn settings(
         Ok(Security { first_users: first_users.collect::<Result<_, _>>()?, ..security })
     });
     Ok(security.map(|security| (config, security)).map_err(|error| vec![error]))
-}
-
-#[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
-fn read_file(path: &Path) -> std::io::Result<String> {
-    std::fs::read_to_string(path)
 }
 
 /// The minimum number of worker threads. A read that misses the page cache, or a write that is throttled by dirty

@@ -69,6 +69,14 @@ impl Served {
         Self::started(with_files(files, command(&[args, &["--json"]].concat())), 1..=1)
     }
 
+    /// As [`Served::start`], with one broker in this working directory. Also returns its standard error so far.
+    pub fn start_from(directory: &Path, args: &[&str]) -> (Self, String) {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let mut command = command(&[args, &["--json"]].concat());
+        command.current_dir(directory).stderr(log.reopen().unwrap());
+        (Self::started(command, 1..=1), fs::read_to_string(log).unwrap())
+    }
+
     /// Starts one broker of a cluster whose nodes run in processes of their own.
     pub fn start_only(data: &Path, broker: usize, args: &[&str]) -> Self {
         let only = format!("b{broker}");
@@ -201,4 +209,11 @@ fn expect_failure(mut command: Command) -> String {
 /// As [`startup_error`], with this data directory.
 pub fn startup_error_in(data: &Path, args: &[&str]) -> String {
     startup_error(&[&["--data", data.to_str().unwrap()], args].concat())
+}
+
+/// Returns the result of `work`, or panics if it takes longer than the hang guard.
+pub fn guarded<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let (sender, receiver) = std::sync::mpsc::channel();
+    thread::spawn(move || sender.send(work()));
+    receiver.recv_timeout(crate::HANG_GUARD).expect("the work ends in time, without a panic")
 }

@@ -5,13 +5,17 @@
 
 use std::sync::Arc;
 
+use anyhow::Context;
 use retrial_broker::{Sasl, Security, SecurityProtocol, TlsFactory};
 use retrial_config::{Settings, Side, Support, find, protocol_of};
 use retrial_real::{ClientAuth, Tls, TlsSettings, TlsVersion};
 use retrial_security::{Authorizer, Mechanism, PlainUsers};
 
 use super::settings::SettingError;
-use crate::address::Listen;
+use crate::{address::Listen, scenarios};
+
+/// The size limit of a key store or trust store.
+const MAX_STORE_BYTES: u64 = 16 << 20;
 
 /// The names of the type and location settings of a key store or trust store.
 struct Store {
@@ -26,7 +30,7 @@ const TRUST_STORE: Store =
 /// Returns the listener's security configuration.
 pub(super) fn security(listen: &Listen, settings: &Settings) -> Result<Security, SettingError> {
     let protocol = protocol(&listen.name, settings)?;
-    check_effects(&listen.name, protocol, settings)?;
+    check_effects(&listen.name, settings)?;
     let super_users = settings.text("super.users").split(';').map(str::trim);
     let authorizer = settings.is_set("authorizer.class.name").then(|| Authorizer {
         super_users: super_users.filter(|user| !user.is_empty()).map(str::to_owned).collect(),
@@ -81,19 +85,20 @@ fn protocol(listener: &str, settings: &Settings) -> Result<SecurityProtocol, Set
     })
 }
 
+/// True for a TLS or SASL setting that the listener's security protocol does not use.
+pub(super) fn is_idle(name: &str, listener: &str, settings: &Settings) -> bool {
+    protocol(listener, settings).is_ok_and(|protocol| {
+        (name.starts_with("ssl.") && !protocol.has_tls())
+            || (name.starts_with("sasl.") && !protocol.has_sasl())
+    })
+}
+
 /// Rejects TLS or SASL settings that the listener's security protocol does not use.
-fn check_effects(
-    listener: &str,
-    protocol: SecurityProtocol,
-    settings: &Settings,
-) -> Result<(), SettingError> {
+fn check_effects(listener: &str, settings: &Settings) -> Result<(), SettingError> {
     let names = settings.given().map(|(name, _)| name);
     let mut served = names
         .filter(|name| find(Side::Broker, name).is_some_and(|row| row.support == Support::Served));
-    let idle = served.find(|name| {
-        (name.starts_with("ssl.") && !protocol.has_tls())
-            || (name.starts_with("sasl.") && !protocol.has_sasl())
-    });
+    let idle = served.find(|name| is_idle(name, listener, settings));
     match idle {
         None => Ok(()),
         Some(name) => {
@@ -158,7 +163,6 @@ fn tls(settings: &Settings) -> Result<Tls, SettingError> {
 }
 
 /// Reads a store, if its settings name a file.
-#[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
 fn read(store: &Store, settings: &Settings) -> Result<Option<String>, SettingError> {
     let format = settings.text(store.kind);
     if format != "PEM" {
@@ -170,10 +174,12 @@ fn read(store: &Store, settings: &Settings) -> Result<Option<String>, SettingErr
     if location.is_empty() {
         return Ok(None);
     }
-    let read = std::fs::read_to_string(location);
-    read.map(Some).map_err(|error| {
-        SettingError::new(format!("`{}`: failed to read {location}: {error}", store.location), None)
-    })
+    let bytes = scenarios::read_whole(location.as_ref(), MAX_STORE_BYTES, "a store");
+    let text = bytes.and_then(|bytes| {
+        String::from_utf8(bytes).with_context(|| format!("failed to read {location}"))
+    });
+    text.map(Some)
+        .map_err(|error| SettingError::new(format!("`{}`: {error:#}", store.location), None))
 }
 
 fn sasl(listener: &str, settings: &Settings) -> Result<Sasl, SettingError> {

@@ -1,10 +1,13 @@
 //! Validates broker settings from `--set` and `--properties`, and reports all errors at once.
 
+use std::collections::BTreeSet;
+
 use retrial_config::{
     BrokerConfig, ConfigError, MIN_SEGMENT_BYTES, Settings, Side, Support, find, rows,
 };
 use retrial_scenario::nearest;
-use retrial_types::SortedSet;
+
+use super::properties::Property;
 
 /// The replication factors of internal topics. With fewer than three brokers, Kafka's default of 3 would make offset
 /// commits and transactions impossible. The `server.properties` that Kafka ships also sets 1.
@@ -17,7 +20,7 @@ const INTERNAL_TOPIC_REPLICAS: [&str; 3] = [
 /// The default of `queued.max.request.bytes`, which is unlimited in Kafka.
 const REQUEST_MEMORY: i64 = 512 << 20;
 
-/// Settings that `--set` rejects, each with a hint at the flag or tool to use instead.
+/// Settings that cannot be set, each with a hint at the flag or tool to use instead.
 const FLAGS: &[(&str, &str)] = &[
     ("advertised.listeners", "use --advertise"),
     ("broker.id", "brokers are numbered from 1; use --brokers to set their number"),
@@ -33,7 +36,7 @@ const FLAGS: &[(&str, &str)] = &[
 const RUNNING: &str = "it is a dynamic setting: use kafka-configs on the running cluster";
 
 /// The prefix of per-listener settings.
-const LISTENER: &str = "listener.name.";
+pub(super) const LISTENER: &str = "listener.name.";
 /// The setting that lists the users of SASL/PLAIN. It is prefixed with the mechanism.
 const JAAS: &str = "sasl.jaas.config";
 
@@ -48,13 +51,21 @@ impl SettingError {
     pub(crate) fn new(message: impl Into<String>, help: Option<String>) -> Self {
         SettingError { message: message.into(), help }
     }
+
+    /// Adds the file and the line.
+    pub(crate) fn at(self, place: &str) -> Self {
+        SettingError { message: format!("{place}: {}", self.message), ..self }
+    }
 }
 
 /// Settings as the user gave them.
 #[derive(Default)]
 pub(super) struct Given {
-    pairs: Vec<(String, String)>,
-    errors: Vec<SettingError>,
+    /// Those of `--set`.
+    pub arguments: Vec<(String, String)>,
+    /// Those of `--properties`, with other names.
+    pub file: Vec<Property>,
+    pub errors: Vec<SettingError>,
 }
 
 impl Given {
@@ -68,22 +79,23 @@ impl Given {
                 continue;
             };
             let name = name.trim().to_owned();
-            if given.pairs.iter().any(|(known, _)| *known == name) {
+            if given.arguments.iter().any(|(known, _)| *known == name) {
                 given.errors.push(SettingError::new(format!("`{name}` is set twice"), None));
             } else {
-                given.pairs.push((name, value.trim().to_owned()));
+                given.arguments.push((name, value.trim().to_owned()));
             }
         }
         given
     }
 
     /// Adds the settings of a file, in which the last value of a name wins. The command line takes precedence.
-    pub(crate) fn add_file(&mut self, pairs: Vec<(String, String)>) {
-        let mut names: SortedSet<_> = self.pairs.iter().map(|(name, _)| name.clone()).collect();
-        let new = pairs.into_iter().rev().filter(|(name, _)| names.insert(name.clone()));
-        let mut new: Vec<_> = new.collect();
-        new.reverse();
-        self.pairs.extend(new);
+    pub(crate) fn add_file(&mut self, properties: Vec<Property>) {
+        let mut names: BTreeSet<_> = self.arguments.iter().map(|(name, _)| name.clone()).collect();
+        let new = properties.into_iter().rev().filter(|it| names.insert(it.name.clone()));
+        // Java keeps the blanks at the end of a line, and Kafka's `ConfigDef` removes them.
+        self.file =
+            new.map(|it| Property { value: it.value.trim_ascii().to_owned(), ..it }).collect();
+        self.file.reverse();
     }
 }
 
@@ -94,19 +106,24 @@ pub(super) fn broker_config(
     brokers: u16,
 ) -> Result<BrokerConfig, Vec<SettingError>> {
     let mut settings = Settings::new(Side::Broker);
-    let Given { pairs, errors: mut all_errors } = given;
+    let Given { arguments, file, errors: mut all_errors } = given;
+    let located = |name: &str, error: SettingError| match file.iter().find(|it| it.name == name) {
+        Some(property) => error.at(&property.place),
+        None => error,
+    };
+    let pairs = arguments.iter().map(|(name, value)| (name, value));
+    let pairs = pairs.chain(file.iter().map(|it| (&it.name, &it.value)));
     // Per-listener settings are applied last, because they take precedence.
-    let (own, general): (Vec<_>, Vec<_>) =
-        pairs.iter().partition(|(name, _)| name.starts_with(LISTENER));
+    let (own, general): (Vec<_>, Vec<_>) = pairs.partition(|(name, _)| name.starts_with(LISTENER));
     for (name, value) in general {
-        all_errors.extend(apply(&mut settings, name, value).err());
+        all_errors.extend(apply(&mut settings, name, value).map_err(|it| located(name, it)).err());
     }
     for (name, value) in own {
         let taken = of_listener(name, listener).and_then(|name| match name {
             Some(name) => apply(&mut settings, name, value),
             None => Ok(()),
         });
-        all_errors.extend(taken.err());
+        all_errors.extend(taken.map_err(|it| located(name, it)).err());
     }
     for (name, value) in own_defaults(&settings, brokers) {
         let set = settings.set(name, &value.to_string());
@@ -117,7 +134,7 @@ pub(super) fn broker_config(
         if replicas > i64::from(brokers) {
             let message = format!("`{name}` cannot be {replicas} with --brokers {brokers}");
             let help = format!("start more brokers, or set it to at most {brokers}");
-            all_errors.push(SettingError::new(message, Some(help)));
+            all_errors.push(located(name, SettingError::new(message, Some(help))));
         }
     }
     let segment = settings.int("log.segment.bytes");
@@ -126,7 +143,8 @@ pub(super) fn broker_config(
             "`log.segment.bytes` cannot be {segment}: Kafka 4 requires at least {MIN_SEGMENT_BYTES}"
         );
         let help = "for smaller segments, create topics with internal.segment.bytes";
-        all_errors.push(SettingError::new(message, Some(help.into())));
+        all_errors
+            .push(located("log.segment.bytes", SettingError::new(message, Some(help.into()))));
     }
     let config = BrokerConfig::from_settings(&settings);
     let errors = config.as_ref().err().into_iter().flatten();
@@ -153,18 +171,24 @@ fn of_listener<'a>(name: &'a str, listener: &str) -> Result<Option<&'a str>, Set
     };
     match setting.strip_suffix(JAAS) {
         Some("plain.") => Ok(Some(JAAS)),
-        // SCRAM credentials are in the metadata log. Kafka uses these options only for inter-broker connections.
-        Some("scram-sha-256." | "scram-sha-512.") => Ok(None),
-        _ => Ok(Some(setting)),
+        _ => Ok((!is_scram_login(setting)).then_some(setting)),
     }
 }
 
+/// True for the JAAS setting of a SCRAM mechanism. SCRAM credentials are in the metadata log, and Kafka uses these options only
+/// for connections between brokers.
+pub(super) fn is_scram_login(setting: &str) -> bool {
+    matches!(setting.strip_suffix(JAAS), Some("scram-sha-256." | "scram-sha-512."))
+}
+
+/// Returns what to use instead of a setting that cannot be set.
+pub(super) fn instead(name: &str) -> Option<&'static str> {
+    FLAGS.iter().find(|(known, _)| *known == name).map(|(_, hint)| *hint)
+}
+
 fn apply(settings: &mut Settings, name: &str, value: &str) -> Result<(), SettingError> {
-    if let Some((_, flag)) = FLAGS.iter().find(|(known, _)| *known == name) {
-        return Err(SettingError::new(
-            format!("`{name}` cannot be set here"),
-            Some((*flag).into()),
-        ));
+    if let Some(hint) = instead(name) {
+        return Err(SettingError::new(format!("`{name}` cannot be set here"), Some(hint.into())));
     }
     if find(Side::Broker, name).is_some_and(|row| row.support == Support::NotModelled) {
         let message = format!("`{name}` is a Kafka setting that has no effect here");
@@ -180,7 +204,7 @@ fn apply(settings: &mut Settings, name: &str, value: &str) -> Result<(), Setting
 }
 
 /// Returns a hint for a name that is not a broker setting.
-fn unknown(name: &str) -> Option<String> {
+pub(super) fn unknown(name: &str) -> Option<String> {
     let near = nearest(name, rows(Side::Broker).iter().map(|row| row.name))
         .map(|near| format!("did you mean `{near}`?"));
     let elsewhere = [Side::Topic, Side::Producer, Side::Consumer]
@@ -216,6 +240,16 @@ mod tests {
         assert_eq!([1, 2, 3, 5].map(|brokers| factor(&[], brokers)), [1, 1, 3, 3]);
         let set = ["offsets.topic.replication.factor=2".to_owned()];
         assert_eq!(factor(&set, 3), 2);
+    }
+
+    /// Regression test: with a blank after `required`, clients needed no certificate.
+    #[test]
+    fn blanks_after_a_value_of_a_file_are_removed() {
+        let mut given = Given::default();
+        let [name, value, place] = ["ssl.client.auth", "required ", "f:1"].map(str::to_owned);
+        given.add_file(vec![super::Property { name, value, place }]);
+        let config = broker_config(given, "SSL", 1).unwrap();
+        assert_eq!(config.settings.text("ssl.client.auth"), "required");
     }
 
     #[test]

@@ -84,6 +84,46 @@ fn files_that_cannot_be_scenarios_are_rejected_before_they_are_read_through() {
 }
 
 #[test]
+fn a_huge_or_endless_file_is_refused_without_reading_it_all() {
+    let dir = tempfile::tempdir().unwrap();
+    // The file is sparse, so it takes no space.
+    let huge = path(dir.path(), "huge");
+    std::fs::File::create(&huge).unwrap().set_len(64 << 30).unwrap();
+    for file in [huge.as_str(), "/dev/zero"] {
+        rejected(
+            &["serve", "--properties", file],
+            &[file, "too large", "1048576 bytes are allowed"],
+        );
+        rejected(&["merge", file], &[file, "too large for a report: 67108864 bytes are allowed"]);
+        let store = format!("--set=ssl.keystore.location={file}");
+        let tls = ["serve", "--listen=SSL://127.0.0.1:0", "--set=ssl.keystore.type=PEM", &store];
+        rejected(&tls, &[file, "too large for a store: 16777216 bytes are allowed"]);
+    }
+    rejected(&["replay", &huge], &[&huge, "too large for a trace: 4294967296 bytes are allowed"]);
+    rejected(&["replay", "/dev/zero"], &["/dev/zero: line 1: ", "67108864 bytes are allowed"]);
+}
+
+#[test]
+fn a_flag_that_is_gone_is_not_taken_for_a_misspelt_one() {
+    for flag in [
+        "--output",
+        "--update",
+        "--value",
+        "--malformed",
+        "--key-format",
+        "--merge",
+        "--junit",
+        "--html",
+    ] {
+        let (exit, _, err) = retrial(&["check", flag, "x"]);
+        assert_eq!(exit, Exit::BadInput);
+        assert!(err.contains("CHANGELOG.md") && !err.contains("similar"), "{err}");
+    }
+    rejected(&["check", "--recrods", "x"], &["a similar argument exists: '--records'"]);
+    rejected(&["check", "--rec", "x"], &["a similar argument exists: '--records'"]);
+}
+
+#[test]
 fn an_unwritable_trace_is_reported_before_anything_runs() {
     let (dir, file) = small();
     let nowhere = path(dir.path(), "small.scenario.toml/t.trace");
