@@ -21,6 +21,7 @@ mod ending;
 mod examples;
 #[cfg(target_os = "linux")]
 mod files;
+mod first_release;
 mod hang_guard;
 mod hostile;
 #[cfg(target_os = "linux")]
