@@ -38,7 +38,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     }
     for texts in args.lessons.iter().map(|dir| dir.join(lessons::CHINESE_FILE)) {
         if texts.is_file() {
-            let file = String::from_utf8(scenarios::read_whole(
+            let file = String::from_utf8(retrial_scenario::read_whole(
                 &texts,
                 MAX_TRANSLATION_BYTES,
                 "translations",

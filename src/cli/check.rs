@@ -19,7 +19,7 @@ use retrial_harness::report::{
 use retrial_plan::{Plan, TextTemplate};
 use retrial_report::viewer::check_page;
 use retrial_report::{Tone, fit, quoted};
-use retrial_scenario::{Acceptance, MAX_SAMPLE_FILE_BYTES, Scenario, decode, read_bytes, to_toml};
+use retrial_scenario::{Acceptance, MAX_SAMPLE_FILE_BYTES, Scenario, decode, to_toml};
 use tokio::signal::unix::SignalKind;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -52,8 +52,8 @@ const SARIF: &str = "report.sarif";
 /// The most findings whose trials are repeated for the page. The others show only their evidence.
 const MAX_PAGE_RUNS: usize = 8;
 
-/// The size limit of a file of samples, and of a report.
-const MAX_FILE_BYTES: u64 = 64 << 20;
+/// The size limit of a report.
+const MAX_REPORT_BYTES: u64 = 64 << 20;
 
 #[allow(
     clippy::disallowed_methods,
@@ -164,9 +164,12 @@ pub(super) fn merge(
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
     let read = |file: &PathBuf| -> anyhow::Result<_> {
-        let report: CheckReport =
-            serde_json::from_slice(&scenarios::read_whole(file, MAX_FILE_BYTES, "a report")?)
-                .with_context(|| format!("{} is not the {JSON} of a check", file.display()))?;
+        let report: CheckReport = serde_json::from_slice(&retrial_scenario::read_whole(
+            file,
+            MAX_REPORT_BYTES,
+            "a report",
+        )?)
+        .with_context(|| format!("{} is not the {JSON} of a check", file.display()))?;
         Ok((file.display().to_string(), report))
     };
     // They may be in the output directory, and an error must not leave a green report there.
@@ -281,7 +284,7 @@ fn samples(
     tombstones: &mut Vec<String>,
 ) -> anyhow::Result<Vec<Sample>> {
     let read = |file: &Path| {
-        let bytes = read_bytes(file, MAX_SAMPLE_FILE_BYTES).map_err(anyhow::Error::msg)?;
+        let bytes = retrial_scenario::read_whole(file, MAX_SAMPLE_FILE_BYTES, "samples")?;
         decode(file, &bytes).map_err(|error| {
             anyhow!("{error}\n  = help: write binary records as JSON (`kcat -s value=avro`), and pass --schema")
         })

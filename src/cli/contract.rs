@@ -66,7 +66,7 @@ pub(super) fn update(
         streams.print(&format!("The contract in {} is up to date.\n", file.display()))?;
         return Ok(Exit::AsExpected);
     }
-    let text = String::from_utf8(scenarios::read(file, Scenario::MAX_BYTES as u64)?)?;
+    let text = String::from_utf8(retrial_scenario::read_head(file, Scenario::MAX_BYTES as u64)?)?;
     scenarios::save(file, &with_contracts(&text, &proposed))?;
     for line in TextDiff::from_lines(&old, &new).unified_diff().to_string().lines() {
         let tone = match line.chars().next() {

@@ -63,7 +63,7 @@ impl HuntJournal {
     }
 
     fn read(file: &Path) -> anyhow::Result<HuntJournal> {
-        let bytes = scenarios::read_whole(file, MAX_BYTES, "a hunt journal")?;
+        let bytes = retrial_scenario::read_whole(file, MAX_BYTES, "a hunt journal")?;
         let wrong = || format!("{} is not a hunt journal", file.display());
         let journal: HuntJournal = serde_json::from_slice(&bytes).with_context(wrong)?;
         let is_whole = journal.summary.found.iter().all(|found| !found.seeds.is_empty());
@@ -127,7 +127,7 @@ fn describe(target: &SearchSpace) -> String {
 }
 
 fn build() -> anyhow::Result<String> {
-    let program = scenarios::read(&std::env::current_exe()?, u64::MAX)?;
+    let program = retrial_scenario::read_head(&std::env::current_exe()?, u64::MAX)?;
     let hash = xxh3_64(&program);
     Ok(format!("retrial {} ({hash:016x})", env!("CARGO_PKG_VERSION")))
 }

@@ -75,7 +75,7 @@ pub(super) fn check_is_replaceable(file: &Path, kind: Option<Kind>) -> anyhow::R
     if is_stream || !fs::metadata(file).is_ok_and(|it| it.is_file() && it.len() > 0) {
         return Ok(());
     }
-    let head = scenarios::read(file, HEAD_BYTES as u64)?;
+    let head = retrial_scenario::read_head(file, HEAD_BYTES as u64)?;
     if kind.is_none() || Kind::of(&String::from_utf8_lossy(&head)) != kind {
         bail!(
             "{} is not overwritten, because it is not an earlier result of this kind\n  \

@@ -9,7 +9,7 @@ use retrial_report::{
 };
 
 use super::page::{RecordedRun, run_traced};
-use super::{args::Replay, exit::Exit, outputs, scenarios, streams::Streams};
+use super::{args::Replay, exit::Exit, outputs, streams::Streams};
 
 /// Returns the exit code that `run` would, or 3 if a trial did not repeat exactly.
 #[allow(
@@ -22,7 +22,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
     let file = File::open(&args.file).with_context(failed)?;
     // A pipe has no size, so reading counts the bytes too.
     let size = file.metadata().with_context(failed)?.len();
-    scenarios::check_size(&args.file, size, MAX_TRACE_BYTES, "a trace")?;
+    retrial_scenario::check_size(&args.file, size, MAX_TRACE_BYTES, "a trace")?;
     let mut recordings = read_trace(BufReader::new(file)).with_context(failed)?;
     if let Some(other) = recordings.iter().find_map(|it| it.other_version(streams.build)) {
         streams.eprint(&format!(

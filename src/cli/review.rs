@@ -47,7 +47,7 @@ impl Pending {
     fn read(directory: &Path) -> anyhow::Result<Pending> {
         let file = directory.join(PATCHES);
         if file.exists() {
-            serde_json::from_slice(&scenarios::read_whole(
+            serde_json::from_slice(&retrial_scenario::read_whole(
                 &file,
                 MAX_BYTES,
                 "the patches of a check",

@@ -13,7 +13,7 @@ use retrial_scenario::explanations;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{args::Check, scenarios};
+use super::args::Check;
 
 /// The characters that are escaped in the path of a URI (RFC 3986).
 const ESCAPED: &AsciiSet =
@@ -50,7 +50,7 @@ fn is_ignored(file: &Path) -> bool {
 }
 
 fn text_of(file: &Path) -> Option<String> {
-    let bytes = file.is_file().then(|| scenarios::read(file, MAX_SOURCE_BYTES))?;
+    let bytes = file.is_file().then(|| retrial_scenario::read_head(file, MAX_SOURCE_BYTES))?;
     String::from_utf8(bytes.ok()?).ok()
 }
 

@@ -1,13 +1,13 @@
 //! Finds and loads scenario files. All files are validated, and all their problems reported, before any trial runs.
 
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::{fs, sync::Arc};
 
 use anyhow::{Context, anyhow, bail};
 use retrial_plan::Plan;
 use retrial_report::Origin;
-use retrial_scenario::{Problems, Scenario};
+use retrial_scenario::{Problems, Scenario, read_head};
 
 use super::{lessons, streams::Streams};
 
@@ -22,31 +22,6 @@ pub(super) const DRAFT_HEADER: &str =
 pub(super) struct Loaded {
     pub origin: Origin,
     pub scenario: Scenario,
-}
-
-/// Reads at most `limit` bytes of a file.
-#[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
-pub(super) fn read(file: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    fs::File::open(file)
-        .and_then(|open| open.take(limit).read_to_end(&mut bytes))
-        .with_context(|| format!("failed to read {}", file.display()))?;
-    Ok(bytes)
-}
-
-/// Reads a file that may have at most `limit` bytes. `what` names its content in the error: "a report".
-pub(super) fn read_whole(file: &Path, limit: u64, what: &str) -> anyhow::Result<Vec<u8>> {
-    let bytes = read(file, limit + 1)?;
-    check_size(file, bytes.len() as u64, limit, what)?;
-    Ok(bytes)
-}
-
-/// Fails if a file of this size is too large.
-pub(super) fn check_size(file: &Path, size: u64, limit: u64, what: &str) -> anyhow::Result<()> {
-    if size > limit {
-        bail!("{}: the file is too large for {what}: {limit} bytes are allowed", file.display());
-    }
-    Ok(())
 }
 
 /// Creates or replaces a file, whole or not at all.
@@ -65,7 +40,7 @@ pub(super) fn save(file: &Path, text: &str) -> anyhow::Result<()> {
 
 /// Fails unless a discovered scenario may be written to this file. `help` says what to do if that exists, and is no draft.
 pub(super) fn check_new(file: &Path, help: &str) -> anyhow::Result<()> {
-    let head = || read(file, DRAFT_HEADER.len() as u64);
+    let head = || read_head(file, DRAFT_HEADER.len() as u64);
     if file.exists() && !head().is_ok_and(|head| head == DRAFT_HEADER.as_bytes()) {
         bail!("{}: the file exists, and is not overwritten\n  = help: {help}", file.display());
     }
@@ -145,7 +120,7 @@ pub(super) fn source(file: &Path) -> anyhow::Result<Vec<u8>> {
         );
     }
     // One extra byte lets the loader detect that the file is too large.
-    read(file, Scenario::MAX_BYTES as u64 + 1)
+    Ok(read_head(file, Scenario::MAX_BYTES as u64 + 1)?)
 }
 
 /// Loads one file. The outer error is an I/O error; the inner one lists the problems in the file.

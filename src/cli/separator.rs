@@ -6,7 +6,7 @@ use anyhow::bail;
 use retrial_report::quoted;
 use retrial_scenario::Scenario;
 
-use super::{args, scenarios};
+use super::args;
 
 /// The command that runs a file, by its extension.
 const RUNTIMES: [(&[&str], &str); 7] = [
@@ -71,7 +71,8 @@ fn start_of(word: &str) -> Option<&'static str> {
 
 fn is_scenario(file: &Path) -> bool {
     // Reading a pipe would empty it.
-    let head = file.is_file().then(|| scenarios::read(file, Scenario::MAX_BYTES as u64));
+    let head =
+        file.is_file().then(|| retrial_scenario::read_head(file, Scenario::MAX_BYTES as u64));
     let head = head.and_then(Result::ok).unwrap_or_default();
     let text = String::from_utf8_lossy(&head);
     text.lines().filter_map(|it| it.split_once('=')).any(|it| it.0.trim_end() == "scenario")

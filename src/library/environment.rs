@@ -4,7 +4,7 @@ use std::ops::{Bound, RangeBounds, RangeInclusive};
 use std::path::{Path, PathBuf};
 use std::{env, fmt, fs, io, sync::Once, thread};
 
-use retrial_scenario::{decode, read_bytes, replace_file};
+use retrial_scenario::{decode, read_whole, replace_file};
 use tracing_subscriber::{EnvFilter, fmt::format::Writer};
 
 /// Prepares the process for trials.
@@ -75,10 +75,10 @@ fn selected() -> Option<RangeInclusive<u64>> {
 }
 
 /// Returns the text of a regression file, which is empty if there is none.
-fn read_regressions(file: &Path) -> Result<String, String> {
+fn read_regressions(file: &Path) -> io::Result<String> {
     const MAX_BYTES: u64 = 1 << 20;
-    let bytes = if file.exists() { read_bytes(file, MAX_BYTES)? } else { Vec::new() };
-    decode(file, &bytes).map_err(|error| error.to_string())
+    let bytes = if file.exists() { read_whole(file, MAX_BYTES, "seeds")? } else { Vec::new() };
+    decode(file, &bytes).map_err(|error| io::Error::other(error.to_string()))
 }
 
 /// The test that runs on this thread.
@@ -129,7 +129,7 @@ impl Test {
     pub fn fail(&self, seed: u64, report: &str) -> ! {
         let saved = self.file().map(|file| {
             let save = || {
-                let known = read_regressions(&file).map_err(io::Error::other)?;
+                let known = read_regressions(&file)?;
                 if known
                     .lines()
                     .any(|line| line.split_whitespace().next() == Some(&seed.to_string()))

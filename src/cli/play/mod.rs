@@ -70,7 +70,7 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
 
 /// Returns 128 random bits in hexadecimal.
 fn secret() -> anyhow::Result<String> {
-    let bytes = scenarios::read(Path::new("/dev/urandom"), 16)?;
+    let bytes = retrial_scenario::read_head(Path::new("/dev/urandom"), 16)?;
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 

@@ -147,18 +147,8 @@ pub(super) fn record_voters(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
     if kept.is_ok_and(|kept| kept.trim() == voters.to_string()) {
         return Ok(());
     }
-    write(data, &file, &format!("{voters}\n"))
-        .with_context(|| format!("failed to write {}", file.display()))
-}
-
-/// Replaces a file atomically.
-#[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
-fn write(data: &Path, file: &Path, text: &str) -> io::Result<()> {
-    let new = data.join("voters.tmp");
-    fs::create_dir_all(data)?;
-    fs::write(&new, text)?;
-    fs::File::open(&new)?.sync_all()?;
-    fs::rename(&new, file)
+    fs::create_dir_all(data).with_context(|| format!("failed to create {}", data.display()))?;
+    crate::scenarios::write(&file, &format!("{voters}\n"))
 }
 
 /// Returns the highest number among the subdirectories with this prefix, or 0 if there are none.

@@ -7,8 +7,6 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 
-use crate::scenarios;
-
 /// The size limit of a file of settings.
 const MAX_BYTES: u64 = 1 << 20;
 
@@ -26,7 +24,7 @@ pub(super) struct Property {
 
 /// Returns the entries of a file, in their order. It is in Latin-1, as in Java, unless it has a byte-order mark.
 pub(super) fn read(file: &Path) -> anyhow::Result<Vec<Property>> {
-    let bytes = scenarios::read_whole(file, MAX_BYTES, "--properties")?;
+    let bytes = retrial_scenario::read_whole(file, MAX_BYTES, "--properties")?;
     let (text, encoding, is_malformed) = encoding_rs::WINDOWS_1252.decode(&bytes);
     let (file, encoding) = (file.display().to_string(), encoding.name());
     ensure!(

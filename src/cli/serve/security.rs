@@ -12,7 +12,7 @@ use retrial_real::{ClientAuth, Tls, TlsSettings, TlsVersion};
 use retrial_security::{Authorizer, Mechanism, PlainUsers};
 
 use super::settings::SettingError;
-use crate::{address::Listen, scenarios};
+use crate::address::Listen;
 
 /// The size limit of a key store or trust store.
 const MAX_STORE_BYTES: u64 = 16 << 20;
@@ -174,7 +174,8 @@ fn read(store: &Store, settings: &Settings) -> Result<Option<String>, SettingErr
     if location.is_empty() {
         return Ok(None);
     }
-    let bytes = scenarios::read_whole(location.as_ref(), MAX_STORE_BYTES, "a store");
+    let bytes = retrial_scenario::read_whole(location.as_ref(), MAX_STORE_BYTES, "a store")
+        .map_err(anyhow::Error::new);
     let text = bytes.and_then(|bytes| {
         String::from_utf8(bytes).with_context(|| format!("failed to read {location}"))
     });

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use super::super::{Exit, scenarios};
+use super::super::Exit;
 use super::commands::{SMALL, assert_has, output_of, retrial, small};
 
 /// Checks that the command is rejected, prints no result, and reports all of `parts`.
@@ -143,7 +143,8 @@ fn the_error_of_a_damaged_trace_names_the_line() {
     let (dir, file) = small();
     let trace = path(dir.path(), "t.trace");
     output_of(&["run", &file, "--trace", &trace, "--variant", "base"]);
-    let good = String::from_utf8(scenarios::read(trace.as_ref(), u64::MAX).unwrap()).unwrap();
+    let good =
+        String::from_utf8(retrial_scenario::read_head(trace.as_ref(), u64::MAX).unwrap()).unwrap();
     let third = good.lines().nth(2).unwrap();
     let damaged = |bytes: &[u8], parts: &[&str]| {
         std::fs::write(&trace, bytes).unwrap();
@@ -169,7 +170,8 @@ fn a_trace_whose_plan_no_scenario_could_have_is_rejected() {
     let (dir, file) = small();
     let trace = path(dir.path(), "t.trace");
     output_of(&["run", &file, "--trace", &trace, "--set", "producers.shop.config.acks=all"]);
-    let good = String::from_utf8(scenarios::read(trace.as_ref(), u64::MAX).unwrap()).unwrap();
+    let good =
+        String::from_utf8(retrial_scenario::read_head(trace.as_ref(), u64::MAX).unwrap()).unwrap();
     for (part, wrong, expected_error) in [
         ("\"acks\":\"all\"", "\"acks\":\"7\"", "expected one of all, -1, 0, 1"),
         ("\"topic\":\"orders\"", "\"topic\":\"nope\"", "`nope`"),

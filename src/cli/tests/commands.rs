@@ -49,7 +49,7 @@ fn help_is_a_result() {
 }
 
 pub(super) fn text_of(file: &Path) -> String {
-    String::from_utf8(scenarios::read(file, u64::MAX).unwrap()).unwrap()
+    String::from_utf8(retrial_scenario::read_head(file, u64::MAX).unwrap()).unwrap()
 }
 
 pub(super) fn scenario(name: &str) -> String {

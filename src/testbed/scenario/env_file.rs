@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use retrial_plan::Environment;
 
 use crate::interpolation::{Interpolation, MAX_BYTES, Scope};
-use crate::user_files::{NotText, decode_lossy, read_bytes};
+use crate::user_files::{NotText, decode_lossy, read_whole};
 
 /// The syntax of an env file.
 #[derive(Clone, Copy)]
@@ -20,7 +20,8 @@ pub(crate) enum Format {
 pub(crate) fn read_referenced(file: &Path) -> Result<Vec<u8>, String> {
     match file.metadata().ok().filter(|found| found.is_file()).map(|found| found.len()) {
         Some(0) => Ok(Vec::new()),
-        Some(_) => read_bytes(file, MAX_BYTES),
+        Some(_) => read_whole(file, MAX_BYTES, "a Compose file or an env file")
+            .map_err(|it| it.to_string()),
         None => Err(format!("{} is not a file", file.display())),
     }
 }

@@ -169,5 +169,5 @@ fn read(directory: &Path, file: &str) -> Result<Vec<u8>, String> {
     if !path.is_file() {
         return Err(format!("cannot read {file}: it is not a regular file"));
     }
-    read_head(&directory.join(file), MAX_SAMPLE_FILE_BYTES)
+    read_head(&directory.join(file), MAX_SAMPLE_FILE_BYTES).map_err(|error| error.to_string())
 }

@@ -68,5 +68,7 @@ pub(crate) use problem::Finding;
 pub use problem::Problems;
 pub use read::RENAMED;
 pub use schema::schema;
-pub use user_files::{NotText, decode, decode_lossy, read_bytes, read_head, replace_file};
+pub use user_files::{
+    NotText, check_size, decode, decode_lossy, read_head, read_whole, replace_file,
+};
 pub use variables::Variables;

@@ -105,7 +105,7 @@ enum ErrorKind {
     /// A key that the table does not accept.
     UnknownKey { key: String, known: &'static [&'static str] },
     /// A string that is not a variant of the enum.
-    UnknownVariant { word: String, kind: String, known: &'static [&'static str] },
+    UnknownVariant { word: String, kind: Box<str>, known: &'static [&'static str] },
     /// A value that is out of range, with the reason.
     OutOfRange(String),
     /// An empty table where an enum value is expected.
@@ -429,8 +429,11 @@ impl<'de> Deserializer<'de> for Reader<'_> {
             }
         };
         if !variants.contains(&word.as_str()) {
-            let what =
-                ErrorKind::UnknownVariant { word: word.clone(), kind: kind(name), known: variants };
+            let what = ErrorKind::UnknownVariant {
+                word: word.clone(),
+                kind: kind(name).into(),
+                known: variants,
+            };
             return Err(ReadError { place: Some(place), ..ReadError::new(what) });
         }
         visitor.visit_enum(Variant { word, content })

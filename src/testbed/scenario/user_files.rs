@@ -12,24 +12,34 @@ use std::{
 ///
 /// # Errors
 /// Fails if it cannot be read.
-pub fn read_head(file: &Path, count: u64) -> Result<Vec<u8>, String> {
+pub fn read_head(file: &Path, count: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    File::open(file)
-        .and_then(|open| open.take(count).read_to_end(&mut bytes))
-        .map_err(|error| format!("failed to read {}: {error}", file.display()))?;
+    File::open(file).and_then(|open| open.take(count).read_to_end(&mut bytes)).map_err(
+        |error| io::Error::new(error.kind(), format!("failed to read {}: {error}", file.display())),
+    )?;
     Ok(bytes)
 }
 
-/// Returns all bytes of a file or a pipe.
+/// Returns all bytes of a file or a pipe. `what` names its content in the error: "a report".
 ///
 /// # Errors
 /// Fails if it cannot be read, or has more than `limit` bytes. The rest is then not read.
-pub fn read_bytes(file: &Path, limit: u64) -> Result<Vec<u8>, String> {
-    let bytes = read_head(file, limit.saturating_add(1))?;
-    match bytes.len() as u64 > limit {
-        true => Err(format!("{} is too large: {limit} bytes are allowed", file.display())),
-        false => Ok(bytes),
+pub fn read_whole(file: &Path, limit: u64, what: &str) -> io::Result<Vec<u8>> {
+    let bytes = read_head(file, limit + 1)?;
+    check_size(file, bytes.len() as u64, limit, what).map(|()| bytes)
+}
+
+/// Checks the size of a file against the limit for its content.
+///
+/// # Errors
+/// Fails if it is too large.
+pub fn check_size(file: &Path, size: u64, limit: u64, what: &str) -> io::Result<()> {
+    if size <= limit {
+        return Ok(());
     }
+    let message =
+        format!("{}: the file is too large for {what}: {limit} bytes are allowed", file.display());
+    Err(io::Error::new(io::ErrorKind::FileTooLarge, message))
 }
 
 /// A line with a NUL, or with bytes that its encoding does not have.

@@ -135,7 +135,9 @@ pub(super) fn only<'s, S>(services: &[&'s S], is_active: impl Fn(&S) -> bool) ->
 /// Returns the beginning of a regular file.
 pub(super) fn read(file: &Path) -> Result<String, String> {
     match file.is_file() {
-        true => read_head(file, MAX_FILE_BYTES).map(|bytes| decode_lossy(&bytes)),
+        true => read_head(file, MAX_FILE_BYTES)
+            .map(|bytes| decode_lossy(&bytes))
+            .map_err(|it| it.to_string()),
         false => Err(format!("{} is not a file", file.display())),
     }
 }

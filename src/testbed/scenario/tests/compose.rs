@@ -295,7 +295,7 @@ fn what_is_not_read_is_refused_by_name() {
     for (file, text, part) in [
         ("compose.yaml", "include: ['oci://example.org/shop']", "no remote file, such as oci://"),
         ("compose.yaml", &deep, "compose.yaml:1: "),
-        ("app.env", &large, "app.env is too large"),
+        ("app.env", &large, "app.env: the file is too large"),
         ("app.env", &doubling, "expand to more than 4 MiB"),
         ("app.env", &nested, "nested 100 deep"),
         ("app.env", "A\0=\x001\0", "app.env:1: the line is not UTF-8"),
