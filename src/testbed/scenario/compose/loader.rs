@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use retrial_plan::Environment;
 
 use super::merge::{merge, normalize, resolved};
-use super::yaml::{Map, Node, Tag, Value, documents};
+use super::parse::documents;
+use super::yaml::{Map, Node, Tag, Value};
 use crate::env_file::read_all;
 use crate::interpolation::{Interpolation, Scope};
 

@@ -5,6 +5,7 @@
 mod files;
 mod loader;
 mod merge;
+mod parse;
 mod scalars;
 mod service;
 mod yaml;
@@ -57,7 +58,7 @@ fn default_name(
     let directory = files.directory().join(".").canonicalize().unwrap_or_default();
     let mut name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
     for file in &files.files {
-        for mut node in yaml::documents(file)?.iter().filter_map(|it| it.get("name").cloned()) {
+        for mut node in parse::documents(file)?.iter().filter_map(|it| it.get("name").cloned()) {
             node.try_map_texts(&mut |text| interpolation.expand(text, scope))?;
             if !node.text()?.is_empty() {
                 node.text()?.clone_into(&mut name);

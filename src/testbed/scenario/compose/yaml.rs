@@ -1,14 +1,6 @@
-//! The YAML of a Compose file, as a tree whose nodes know their lines and Compose's tags.
-
-use std::path::Path;
+//! A Compose file as a tree whose nodes know their lines and Compose's tags.
 
 use indexmap::IndexMap;
-use saphyr::{MarkedYaml, ScalarStyle, YamlData, YamlLoader};
-use saphyr_parser::Parser;
-
-use super::scalars::resolve;
-use crate::env_file::read_referenced;
-use crate::user_files::decode;
 
 pub(super) type Map = IndexMap<String, Node>;
 
@@ -39,64 +31,7 @@ pub(super) enum Value {
     Map(Map),
 }
 
-/// Returns the documents of a file, with aliases and merge keys applied.
-pub(super) fn documents(file: &Path) -> Result<Vec<Node>, String> {
-    let text = decode(file, &read_referenced(file)?).map_err(|error| error.to_string())?;
-    let mut loader = YamlLoader::<MarkedYaml<'_>>::default();
-    // Compose resolves plain scalars by other rules than YAML 1.2 has.
-    loader.early_parse(false);
-    let parsed = Parser::new_from_str(&text).load(&mut loader, true);
-    if let Some(error) = parsed.err().as_ref().or(loader.error()) {
-        return Err(format!("{}:{}: {}", file.display(), error.marker().line(), error.info()));
-    }
-    loader.into_documents().iter().map(|document| Node::of(document, file)).collect()
-}
-
 impl Node {
-    fn of(yaml: &MarkedYaml<'_>, file: &Path) -> Result<Node, String> {
-        let place = format!("{}:{}", file.display(), yaml.span.start.line());
-        let tag_of = |tag: &saphyr::Tag| match &*tag.suffix {
-            "reset" => Some(Tag::Reset),
-            "override" => Some(Tag::Override),
-            _ => None,
-        };
-        let (tag, value) = match &yaml.data {
-            YamlData::Tagged(tag, inner) => (tag_of(tag), Node::of(inner, file)?.value),
-            YamlData::Representation(text, style, tag) => {
-                let is_string = tag.as_ref().is_some_and(|tag| tag.suffix == "str");
-                let text = match *style == ScalarStyle::Plain && !is_string {
-                    true => resolve(text),
-                    false => Some(text.to_string()),
-                };
-                (tag.as_deref().and_then(tag_of), text.map_or(Value::Null, Value::Text))
-            }
-            YamlData::Sequence(items) => {
-                let items = items.iter().map(|item| Node::of(item, file));
-                (None, Value::List(items.collect::<Result<_, _>>()?))
-            }
-            YamlData::Mapping(entries) => {
-                let mut map = Map::new();
-                for (key, value) in entries {
-                    let value = Node::of(value, file)?;
-                    match &key.data {
-                        YamlData::Representation(key, ScalarStyle::Plain, _) if key == "<<" => {
-                            for merged in value.items() {
-                                for (key, value) in merged.entries()? {
-                                    map.entry(key.clone()).or_insert_with(|| value.clone());
-                                }
-                            }
-                        }
-                        YamlData::Representation(key, ..) => _ = map.insert(key.to_string(), value),
-                        _ => return Err(value.expected("a name as its key")),
-                    }
-                }
-                (None, Value::Map(map))
-            }
-            YamlData::Value(_) | YamlData::Alias(_) | YamlData::BadValue => (None, Value::Null),
-        };
-        Ok(Node { place, tag, value })
-    }
-
     /// Returns a node in the same place, without a tag.
     pub fn with(&self, value: Value) -> Node {
         Node { place: self.place.clone(), tag: None, value }

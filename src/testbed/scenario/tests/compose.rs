@@ -100,6 +100,14 @@ const CASES: &[Case] = &[
             "app L=1.2.3",
         ]),
     ),
+    // YAML that stricter parsers read otherwise.
+    (
+        &[(
+            "compose.yaml",
+            "services:\n  app:\n    image: x\n    command: [\n      a\n    ]\n    environment:\n      A: |\n        last",
+        )],
+        Ok(&["app A=last"]),
+    ),
     // Override files.
     (
         &[
@@ -201,7 +209,7 @@ const CASES: &[Case] = &[
     ),
     (
         &[("compose.yaml", "services:\n  app: {image: x}\n  app: {image: y}")],
-        Err("compose.yaml:3: duplicated key"),
+        Err("compose.yaml:3: the key `app` is defined twice"),
     ),
     (
         &[("compose.yaml", "services: {app: {image: x, enviroment: [A=1]}}")],
@@ -244,7 +252,9 @@ fn of_retrial(directory: &Path) -> Result<Environments, String> {
 
 fn of_compose(directory: &Path) -> Result<Environments, String> {
     let mut compose = Command::new("timeout");
-    compose.args(["60", "docker-compose", "config", "--format", "json"]).current_dir(directory);
+    compose
+        .args(["60", "docker-compose", "config", "--no-consistency", "--format", "json"])
+        .current_dir(directory);
     compose.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).envs(given());
     let output = compose.output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -292,9 +302,11 @@ fn what_is_not_read_is_refused_by_name() {
     let doubling = "A=0123456789\n".to_owned() + &"A=$A$A\n".repeat(64);
     let nested = format!("A={}{}", "${B:-".repeat(200), "}".repeat(200));
     let deep = "- ".repeat(100_000);
+    let aliases = "- &a [x]\n".to_owned() + &"- &b [*a, *a]\n- &a [*b, *b]\n".repeat(30);
     for (file, text, part) in [
         ("compose.yaml", "include: ['oci://example.org/shop']", "no remote file, such as oci://"),
         ("compose.yaml", &deep, "compose.yaml:1: "),
+        ("compose.yaml", &aliases, "aliases may expand a file to 1000000 nodes"),
         ("app.env", &large, "app.env: the file is too large"),
         ("app.env", &doubling, "expand to more than 4 MiB"),
         ("app.env", &nested, "nested 100 deep"),
