@@ -4,6 +4,7 @@
 
 use std::{path::Path, process::Command, sync::Mutex};
 
+use retrial_config::{ClientLibrary, ProducerConfig, Settings, Side};
 use retrial_history::{GroupChange, MachineEvent};
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial;
@@ -18,6 +19,8 @@ const READINGS: [(&str, &str, &str); 3] = [
     ("librdkafka", "poll", "librdkafka"),
 ];
 const KEYS: [&str; 7] = ["a", "bb", "ccc", "dddd", "eeeee", "x y", "é"];
+/// What `produce.py` takes for a record without a key.
+const NO_KEY: &str = "-";
 
 /// One test case: an application that reads ten records, and terminates while processing record 3.
 struct Case {
@@ -173,14 +176,27 @@ fn simulated_producers_choose_the_partitions_that_the_real_ones_choose() {
     let python = environment::python();
     let broker = Broker::start_with(&[]);
     program::run(program(&python, "topics.py").arg(&broker.listening)).unwrap();
-    for library in ["kafka-python", "librdkafka"] {
+    let hashes =
+        ["consistent", "consistent_random", "murmur2", "murmur2_random", "fnv1a", "fnv1a_random"];
+    let chosen = hashes.map(|name| (ClientLibrary::Librdkafka, Some(name)));
+    let defaults = [(ClientLibrary::KafkaPython, None), (ClientLibrary::Librdkafka, None)];
+    for (library, partitioner) in defaults.into_iter().chain(chosen) {
+        let settings = Settings::of_library(Side::Producer, library);
+        let settings = settings.with(partitioner.map(|name| ("partitioner", name))).unwrap();
+        let config = ProducerConfig::from_settings(&settings).unwrap();
+        let keys = KEYS.into_iter().chain(["", NO_KEY]);
+        // The others get a random partition.
+        let (keys, chosen): (Vec<_>, Vec<_>) = keys
+            .filter_map(|key| {
+                let bytes = (key != NO_KEY).then_some(key.as_bytes());
+                Some((key, retrial_client::partition_for_key(&config, bytes, 7)?.to_string()))
+            })
+            .unzip();
+        let is_sticky = partitioner.is_none_or(|name| name.ends_with("random"));
+        assert!(keys.starts_with(&KEYS) && keys.contains(&NO_KEY) != is_sticky, "{partitioner:?}");
         let mut produce = program(&python, "produce.py");
-        let real = program::run(produce.args([&broker.listening, "keyed", library]).args(KEYS));
-        let library = serde_json::from_value(library.into()).unwrap();
-        let chosen = KEYS.map(|key| {
-            let partition = retrial_client::partition_for_key(library, key.as_bytes(), 7);
-            partition.expect("no key is empty").to_string()
-        });
-        assert_eq!(chosen.join(" "), real.unwrap().trim_end());
+        produce.args([&broker.listening, "keyed", library.name(), partitioner.unwrap_or_default()]);
+        let real = program::run(produce.args(keys)).unwrap();
+        assert_eq!(chosen.join(" "), real.trim_end(), "{library:?} {partitioner:?}");
     }
 }

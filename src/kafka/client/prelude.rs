@@ -15,7 +15,9 @@ pub(crate) use kafka_protocol::{
     protocol::{Message, StrBytes, VersionRange},
 };
 pub(crate) use rand_chacha::ChaCha8Rng;
-pub(crate) use retrial_config::{Acks, ClientLibrary, CommonClientConfig, ProducerConfig};
+pub(crate) use retrial_config::{
+    Acks, ClientLibrary, CommonClientConfig, Partitioner, ProducerConfig,
+};
 pub(crate) use retrial_env::{Address, BoxFuture, Clock, Env, Instant, Lock};
 pub(crate) use retrial_events::{ClientEvent, LeaveReason, PositionReason};
 pub(crate) use retrial_protocol::{

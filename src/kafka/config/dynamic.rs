@@ -3,10 +3,12 @@
 use retrial_types::SortedMap;
 
 use super::{
+    error::ConfigError,
     listener::{LISTENERS, PROTOCOLS, listeners, protocol_of, strip_listener_prefix},
-    settings::{ConfigError, Settings},
+    settings::Settings,
+    side::Side,
     synonyms::{BrokerLayers, is_inherited},
-    table::{Side, find},
+    table::find,
     views::{BrokerConfig, MIN_SEGMENT_BYTES},
 };
 

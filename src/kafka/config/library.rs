@@ -32,18 +32,23 @@ pub struct Alias {
     pub kafka_name: &'static str,
     /// Pairs of the library's value and Kafka's, where they differ.
     values: &'static [(&'static str, &'static str)],
+    /// The library's unit as a multiple of Kafka's.
+    unit: i64,
 }
 
 impl Alias {
     /// Translates one of the library's values into Kafka's.
     pub fn kafka_value(&self, own: &str) -> String {
+        if let Ok(number) = own.parse::<i64>() {
+            return number.saturating_mul(self.unit).to_string();
+        }
         let known = self.values.iter().find(|(value, _)| own.eq_ignore_ascii_case(value));
         known.map_or(own, |(_, kafkas)| kafkas).to_owned()
     }
 }
 
 const fn alias(name: &'static str, kafkas: &'static str) -> Alias {
-    Alias { name, kafka_name: kafkas, values: &[] }
+    Alias { name, kafka_name: kafkas, values: &[], unit: 1 }
 }
 
 impl ClientLibrary {
@@ -84,17 +89,21 @@ impl ClientLibrary {
                 ("enable.idempotence", "false"),
                 ("max.in.flight.requests.per.connection", "1000000"),
                 ("max.request.size", "1000000"),
+                ("metadata.max.age.ms", "900000"),
                 ("reconnect.backoff.max.ms", "10000"),
                 ("reconnect.backoff.ms", "100"),
+                ("socket.connection.setup.timeout.ms", "30000"),
             ],
             (ClientLibrary::Librdkafka, Side::Consumer) => &[
                 ("allow.auto.create.topics", "false"),
                 ("check.crcs", "false"),
                 ("isolation.level", "read_committed"),
+                ("metadata.max.age.ms", "900000"),
                 ("partition.assignment.strategy", "range,roundrobin"),
                 ("reconnect.backoff.max.ms", "10000"),
                 ("reconnect.backoff.ms", "100"),
                 ("request.timeout.ms", "60000"),
+                ("socket.connection.setup.timeout.ms", "30000"),
             ],
             // `retry/defaults.js`, `producer/index.js`. A send is bounded by its retries, not by a timeout.
             (ClientLibrary::Kafkajs, Side::Producer) => &[
@@ -145,15 +154,13 @@ const LIBRDKAFKA_PRODUCER: &[Alias] = &[
     alias("message.max.bytes", "max.request.size"),
     alias("message.send.max.retries", "retries"),
     alias("message.timeout.ms", "delivery.timeout.ms"),
+    Alias { unit: 1024, ..alias("queue.buffering.max.kbytes", "buffer.memory") },
     alias("queue.buffering.max.ms", "linger.ms"),
     alias("request.required.acks", "acks"),
-    alias("topic.metadata.refresh.interval.ms", "metadata.max.age.ms"),
 ];
 
 const LIBRDKAFKA_CONSUMER: &[Alias] = &[
     Alias {
-        name: "auto.offset.reset",
-        kafka_name: "auto.offset.reset",
         values: &[
             ("smallest", "earliest"),
             ("beginning", "earliest"),
@@ -161,11 +168,11 @@ const LIBRDKAFKA_CONSUMER: &[Alias] = &[
             ("end", "latest"),
             ("error", "none"),
         ],
+        ..alias("auto.offset.reset", "auto.offset.reset")
     },
     alias("fetch.message.max.bytes", "max.partition.fetch.bytes"),
     alias("fetch.wait.max.ms", "fetch.max.wait.ms"),
     alias("socket.timeout.ms", "request.timeout.ms"),
-    alias("topic.metadata.refresh.interval.ms", "metadata.max.age.ms"),
 ];
 
 const KAFKAJS_PRODUCER: &[Alias] = &[
@@ -184,9 +191,8 @@ const KAFKAJS_CONSUMER: &[Alias] = &[
     alias("autoCommitInterval", "auto.commit.interval.ms"),
     alias("autoCommitThreshold", "auto.commit.threshold"),
     Alias {
-        name: "fromBeginning",
-        kafka_name: "auto.offset.reset",
         values: &[("true", "earliest"), ("false", "latest")],
+        ..alias("fromBeginning", "auto.offset.reset")
     },
     alias("heartbeatInterval", "heartbeat.interval.ms"),
     alias("maxBytes", "fetch.max.bytes"),
@@ -196,9 +202,8 @@ const KAFKAJS_CONSUMER: &[Alias] = &[
     alias("minBytes", "fetch.min.bytes"),
     alias("rackId", "client.rack"),
     Alias {
-        name: "readUncommitted",
-        kafka_name: "isolation.level",
         values: &[("true", "read_uncommitted"), ("false", "read_committed")],
+        ..alias("readUncommitted", "isolation.level")
     },
     alias("rebalanceTimeout", "max.poll.interval.ms"),
     alias("sessionTimeout", "session.timeout.ms"),
@@ -215,7 +220,7 @@ mod tests {
             for side in [Side::Broker, Side::Topic, Side::Producer, Side::Consumer] {
                 for (name, value) in library.defaults(side) {
                     let row = find(side, name).unwrap();
-                    assert_eq!(row.check(value), Ok(()), "{library:?} {name}");
+                    assert_eq!(row.read(value).as_deref(), Ok(*value), "{library:?} {name}");
                     assert_ne!(row.default, *value, "{library:?} {name}");
                 }
             }
@@ -229,12 +234,7 @@ mod tests {
                 for own in library.aliases(side) {
                     let row = find(side, own.kafka_name).unwrap();
                     for (value, _) in own.values {
-                        assert_eq!(
-                            row.check(&own.kafka_value(value)),
-                            Ok(()),
-                            "{} {value}",
-                            own.name
-                        );
+                        assert!(row.read(&own.kafka_value(value)).is_ok(), "{} {value}", own.name);
                     }
                 }
             }

@@ -2,10 +2,7 @@
 //! and per-listener settings: `listener.name.LISTENER.SETTING`, and with SASL
 //! `listener.name.LISTENER.MECHANISM.SETTING`.
 
-use super::{
-    settings::Settings,
-    table::{Side, find},
-};
+use super::{settings::Settings, side::Side, table::find};
 
 const PREFIX: &str = "listener.name.";
 

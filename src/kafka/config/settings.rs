@@ -1,6 +1,6 @@
 //! The settings of one broker, topic, group or client, validated as by Kafka's `ConfigDef`.
 //!
-//! Values are text, as in a properties file, and parsed by the row's kind. A setting without a value has the row's
+//! Values are text, as in a properties file, and kept in their canonical form. A setting without a value has the row's
 //! default.
 
 use std::{fmt, time::Duration};
@@ -8,32 +8,12 @@ use std::{fmt, time::Duration};
 use retrial_types::SortedMap;
 
 use super::{
+    error::ConfigError,
     library::ClientLibrary,
-    table::{self, Kind, Row, Side},
+    setting::Setting,
+    side::Side,
+    table::{self, Kind, Row},
 };
-
-/// Why a configuration is invalid; the equivalent of Kafka's `ConfigException`.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[allow(missing_docs)]
-pub enum ConfigError {
-    #[error("Kafka has no {side} setting `{name}`")]
-    Unknown { side: Side, name: String },
-    #[error("`{name}` cannot be `{value}`: {reason}")]
-    Invalid { name: String, value: String, reason: String },
-    #[error("{reason}")]
-    Conflict { names: Vec<&'static str>, reason: String },
-    /// Kafka accepts the value, but this build does not model it.
-    #[error("{reason}")]
-    NotModelled { names: Vec<&'static str>, reason: String },
-}
-
-/// Returns the error for settings that contradict each other, or that the client library does not support.
-pub(crate) fn conflict<T>(
-    names: &[&'static str],
-    reason: impl Into<String>,
-) -> Result<T, Vec<ConfigError>> {
-    Err(vec![ConfigError::Conflict { names: names.to_vec(), reason: reason.into() }])
-}
 
 /// Validated settings of one [`Side`]. A setting that was not given has its default.
 #[derive(Clone, PartialEq, Eq)]
@@ -56,13 +36,12 @@ impl fmt::Debug for Settings {
 impl Settings {
     /// Returns empty settings, with the Java defaults.
     pub fn new(side: Side) -> Self {
-        Settings { side, library: ClientLibrary::Java, values: SortedMap::new() }
+        Settings::of_library(side, ClientLibrary::Java)
     }
 
-    /// Returns the same values, with another client library's defaults.
-    #[must_use]
-    pub fn with_library(self, library: ClientLibrary) -> Self {
-        Settings { library, ..self }
+    /// Returns empty settings, with the names, values and defaults of a client library.
+    pub fn of_library(side: Side, library: ClientLibrary) -> Self {
+        Settings { side, library, values: SortedMap::new() }
     }
 
     /// Returns the library whose defaults apply.
@@ -78,25 +57,32 @@ impl Settings {
         side: Side,
         pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, Vec<ConfigError>> {
-        let mut settings = Settings::new(side);
-        let errors: Vec<_> =
-            pairs.into_iter().filter_map(|(name, text)| settings.set(name, text).err()).collect();
-        if errors.is_empty() { Ok(settings) } else { Err(errors) }
+        Settings::new(side).with(pairs)
     }
 
-    /// Sets a value.
+    /// Adds name-value pairs.
     ///
     /// # Errors
-    /// `Unknown` if the table has no such setting; `Invalid` if the value has the wrong type or is out of range.
+    /// One for every unknown name or invalid value, not only for the first.
+    pub fn with<'a>(
+        mut self,
+        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Result<Self, Vec<ConfigError>> {
+        let errors: Vec<_> =
+            pairs.into_iter().filter_map(|(name, text)| self.set(name, text).err()).collect();
+        if errors.is_empty() { Ok(self) } else { Err(errors) }
+    }
+
+    /// Sets a value, by Kafka's name or by the library's.
+    ///
+    /// # Errors
+    /// Those of [`Setting::find`] and [`Setting::read`].
     pub fn set(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
-        let row = table::find(self.side, name)
-            .ok_or_else(|| ConfigError::Unknown { side: self.side, name: name.into() })?;
-        row.check(text).map_err(|reason| ConfigError::Invalid {
-            name: name.into(),
-            value: text.into(),
-            reason,
-        })?;
-        self.values.insert(row.name, text.into());
+        let setting = Setting::find(self.library, self.side, name)?;
+        let value = setting.read(text)?;
+        if let Some(row) = setting.row() {
+            self.values.insert(row.name, value);
+        }
         Ok(())
     }
 
@@ -120,7 +106,7 @@ impl Settings {
             .unwrap_or_else(|| panic!("the {} table has no row `{name}`", self.side))
     }
 
-    /// Returns the value as it was given, or the default. Panics if the table does not have the name.
+    /// Returns the value in its canonical form, or the default. Panics if the table does not have the name.
     pub fn text(&self, name: &str) -> &str {
         self.values.get(name).map_or_else(|| self.default(name), String::as_str)
     }
@@ -139,7 +125,7 @@ impl Settings {
     /// Returns a `SHORT`, `INT` or `LONG` value. Panics if the setting has another type.
     pub fn int(&self, name: &str) -> i64 {
         assert!(matches!(self.row(name).kind, Kind::Int { .. } | Kind::Long { .. }));
-        self.text(name).trim().parse().expect("checked when it was set")
+        self.text(name).parse().expect("checked when it was set")
     }
 
     /// Returns an integer setting whose range excludes negative values.
@@ -147,14 +133,14 @@ impl Settings {
         self.int(name) as usize
     }
 
-    /// Returns a `BOOLEAN` value, parsed case-insensitively.
+    /// Returns a `BOOLEAN` value.
     pub fn boolean(&self, name: &str) -> bool {
-        self.text(name).trim().eq_ignore_ascii_case("true")
+        self.text(name) == "true"
     }
 
     /// Returns a `DOUBLE` value.
     pub fn double(&self, name: &str) -> f64 {
-        self.text(name).trim().parse().expect("checked when it was set")
+        self.text(name).parse().expect("checked when it was set")
     }
 
     /// Returns the parts of a comma-separated list, without empty ones.

@@ -6,7 +6,8 @@ use retrial_types::SortedMap;
 use super::{
     listener::{strip_listener_prefix, strip_own_listener_prefix},
     settings::Settings,
-    table::{self, Kind, Row, Side},
+    side::Side,
+    table::{self, Kind, Row},
 };
 
 const MINUTE_MS: i64 = 60_000;

@@ -1,6 +1,8 @@
 //! The table: every setting of Apache Kafka 4.4, by side.
 
-use std::{fmt, sync::LazyLock};
+use std::sync::LazyLock;
+
+use crate::{ClientLibrary, Side};
 
 /// Maps the first keyword of a row to its [`Support`].
 macro_rules! support {
@@ -15,14 +17,27 @@ macro_rules! support {
     };
 }
 
-/// Defines a file's rows, in any order: support, name, type, default (empty where Kafka has null) and description.
+/// Maps the optional rule of a row to its [`Rule`].
+macro_rules! rule {
+    () => {
+        $crate::table::Rule::Plain
+    };
+    ($rule:expr) => {{
+        use $crate::table::Rule::*;
+        $rule
+    }};
+}
+
+/// Defines a file's rows, in any order: support, name, type, an optional [`Rule`], default (empty where Kafka has null)
+/// and description.
 macro_rules! settings {
-    ($($support:ident $name:literal: $kind:expr => $default:literal, $meaning:literal;)+) => {
+    ($($support:ident $name:literal: $kind:expr $(, $rule:expr)? => $default:literal, $meaning:literal;)+) => {
         pub(in $crate::table) const ROWS: &[$crate::table::Row] = &[$($crate::table::Row {
             name: $name,
             // A placeholder, replaced when the rows of a side are collected.
-            side: $crate::table::Side::Broker,
+            side: $crate::Side::Broker,
             kind: $kind,
+            rule: rule!($($rule)?),
             default: $default,
             support: support!($support),
             meaning: $meaning,
@@ -34,32 +49,10 @@ mod broker;
 mod client;
 mod consumer;
 mod group;
+pub(crate) mod librdkafka;
 mod producer;
 mod shared;
 mod topic;
-
-/// The kind of resource or client that a setting configures.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[allow(missing_docs)]
-pub enum Side {
-    Broker,
-    Topic,
-    Producer,
-    Consumer,
-    Group,
-}
-
-impl fmt::Display for Side {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Side::Broker => "broker",
-            Side::Topic => "topic",
-            Side::Producer => "producer",
-            Side::Consumer => "consumer",
-            Side::Group => "group",
-        })
-    }
-}
 
 /// Type and range, as in Kafka's `ConfigDef`.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -88,6 +81,25 @@ pub enum Kind {
     List(&'static [&'static str]),
 }
 
+/// What a row's [`Kind`] does not say about its values.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub enum Rule {
+    /// Nothing.
+    Plain,
+    /// The choices may be written in any letter case.
+    AnyCase,
+    /// The value must not be empty.
+    NotEmpty,
+    /// The number must not be 0.
+    NotZero,
+    /// Besides the choices there is `by_duration:` with an ISO 8601 duration (KIP-1106).
+    OrDuration,
+    /// Kafka's `ConfigDef` has this wider type. Retrial does not simulate the additional values.
+    Wider(Kind),
+    /// The setting is not Kafka's: only this client library has it.
+    Only(ClientLibrary),
+}
+
 /// Whether Retrial implements a setting.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Support {
@@ -107,6 +119,7 @@ pub struct Row {
     pub name: &'static str,
     pub side: Side,
     pub kind: Kind,
+    pub rule: Rule,
     /// As text; empty where Kafka has null.
     pub default: &'static str,
     pub support: Support,
@@ -155,50 +168,6 @@ const fn list_of(allowed: &'static [&'static str]) -> Kind {
     Kind::List(allowed)
 }
 
-impl Row {
-    /// Validates `text` against the setting's type and range.
-    ///
-    /// # Errors
-    /// A message that says what is allowed.
-    pub fn check(&self, text: &str) -> Result<(), String> {
-        let text = text.trim();
-        match self.kind {
-            Kind::Boolean => match text.to_ascii_lowercase().as_str() {
-                "true" | "false" => Ok(()),
-                _ => Err("expected true or false".into()),
-            },
-            Kind::Int { min, max } | Kind::Long { min, max } => match text.parse::<i64>() {
-                Ok(number) if (min..=max).contains(&number) => Ok(()),
-                Ok(_) => Err(format!("expected a number from {min} to {max}")),
-                Err(_) => Err("expected a whole number".into()),
-            },
-            Kind::Double { min, max } => match text.parse::<f64>() {
-                Ok(number) if (min..=max).contains(&number) => Ok(()),
-                _ => Err(format!("expected a number from {min} to {max}")),
-            },
-            Kind::Text | Kind::Class | Kind::Password => Ok(()),
-            Kind::OneOf(allowed) => check_one_of(text, allowed),
-            Kind::List([]) => Ok(()),
-            // An empty policy is valid, and keeps all segments (KIP-1161).
-            Kind::List(_) if text.is_empty() && self.name.ends_with("cleanup.policy") => Ok(()),
-            Kind::List(allowed) => text
-                .split(',')
-                .map(|part| {
-                    part.trim().rsplit("kafka.clients.consumer.").next().unwrap_or_default()
-                })
-                .try_for_each(|part| check_one_of(part, allowed)),
-        }
-    }
-}
-
-fn check_one_of(text: &str, allowed: &[&str]) -> Result<(), String> {
-    if allowed.contains(&text) {
-        Ok(())
-    } else {
-        Err(format!("expected one of {}", allowed.join(", ")))
-    }
-}
-
 /// Returns all rows of one side, sorted by name.
 pub fn rows(side: Side) -> &'static [Row] {
     match side {
@@ -232,7 +201,11 @@ static GROUP: LazyLock<Vec<Row>> =
 /// Returns a client's own settings, those of all clients, and those that clients share with brokers.
 fn client_rows(side: Side, own: &[Row]) -> Vec<Row> {
     // `Served` applies only to brokers; simulated clients implement none of these.
-    let shared = shared::ROWS.iter().map(|row| Row { support: Support::NotModelled, ..*row });
+    let shared = shared::ROWS.iter().map(|row| {
+        let range = client::RANGES.iter().find(|(name, _)| *name == row.name);
+        let kind = range.map_or(row.kind, |(_, kind)| *kind);
+        Row { support: Support::NotModelled, kind, ..*row }
+    });
     collect_rows(side, client::ROWS.iter().chain(own).copied().chain(shared))
 }
 
@@ -260,18 +233,9 @@ mod tests {
         for side in SIDES {
             assert!(rows(side).is_sorted_by(|a, b| a.name < b.name), "{side}");
             for row in rows(side).iter().filter(|row| !row.default.is_empty()) {
-                assert_eq!(row.check(row.default), Ok(()), "{}", row.name);
+                assert!(row.read(row.default).is_ok(), "{}", row.name);
                 assert_eq!(row.side, side);
             }
         }
-    }
-
-    #[test]
-    fn the_error_of_a_wrong_value_names_the_allowed_ones() {
-        let check = |name, text| find(Side::Producer, name).unwrap().check(text).unwrap_err();
-        assert_eq!(check("acks", "2"), "expected one of all, -1, 0, 1");
-        assert_eq!(check("linger.ms", "5ms"), "expected a whole number");
-        assert_eq!(check("retries", "-1"), "expected a number from 0 to 2147483647");
-        assert_eq!(check("enable.idempotence", "yes"), "expected true or false");
     }
 }

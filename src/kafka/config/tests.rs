@@ -1,7 +1,8 @@
 //! Checks the table against the views: a setting is read if and only if it is marked as modelled.
 
 use super::{
-    BrokerConfig, ConsumerConfig, Kind, ProducerConfig, Row, Settings, Side, Support, find, rows,
+    BrokerConfig, ClientLibrary, ConsumerConfig, Kind, ProducerConfig, Row, Rule, Settings, Side,
+    Support, find, rows,
 };
 
 /// Renders a side's typed view of these settings, or its errors.
@@ -24,11 +25,14 @@ fn view(settings: &Settings) -> String {
     }
 }
 
-fn plain(side: Side) -> Settings {
-    let mut settings = Settings::new(side);
-    if side == Side::Consumer {
+fn plain(row: &Row) -> Settings {
+    let library = if let Rule::Only(library) = row.rule { library } else { ClientLibrary::Java };
+    let mut settings = Settings::of_library(row.side, library);
+    if row.side == Side::Consumer {
         // Without a group the consumer never commits.
         settings.set("group.id", "billing").unwrap();
+        // librdkafka compares `message.max.bytes` only with a value that is set.
+        settings.set("fetch.max.bytes", "2000000").unwrap();
     }
     settings
 }
@@ -38,7 +42,7 @@ fn others(row: &Row) -> Vec<String> {
     let candidates: Vec<String> = match row.kind {
         Kind::Boolean => vec!["true".into(), "false".into()],
         Kind::Int { min, max } | Kind::Long { min, max } => {
-            [min, min.saturating_add(1), 7, 1000, 60_001, max / 2, max]
+            [min, min.saturating_add(1), 7, 1000, 60_001, 3_000_000, max / 2, max]
                 .map(|n| n.to_string())
                 .into()
         }
@@ -50,15 +54,15 @@ fn others(row: &Row) -> Vec<String> {
             allowed.iter().map(|value| (*value).to_owned()).collect()
         }
     };
-    let other = |value: &String| *value != row.default && row.check(value).is_ok();
+    let other = |value: &String| *value != row.default && plain(row).set(row.name, value).is_ok();
     candidates.into_iter().filter(other).collect()
 }
 
 /// True if some value of the setting changes the view.
 fn is_read(row: &Row) -> bool {
-    let before = view(&plain(row.side));
+    let before = view(&plain(row));
     others(row).iter().any(|value| {
-        let mut settings = plain(row.side);
+        let mut settings = plain(row);
         settings.set(row.name, value).unwrap();
         view(&settings) != before
     })

@@ -2,7 +2,8 @@
 
 use super::{
     settings::Settings,
-    table::{Kind, Row, Side, find},
+    side::Side,
+    table::{Kind, Row, Rule, find},
 };
 
 /// The suffix of the settings that list throttled replicas.
@@ -19,12 +20,12 @@ impl Row {
     fn problem(&self, text: &str) -> Option<(String, String)> {
         let value = text.trim();
         match self.kind {
-            Kind::Boolean if self.check(text).is_err() => {
+            Kind::Boolean if self.read(text).is_err() => {
                 Some((text.to_owned(), "Expected value to be either true or false".into()))
             }
             Kind::Int { min, max } => match value.parse::<i32>() {
                 Err(_) => not_a_number(text, "INT"),
-                Ok(level) if self.name == "compression.gzip.level" => {
+                Ok(level) if self.rule == Rule::NotZero => {
                     let is_valid = level == -1 || (1..=9).contains(&level);
                     let reason = "Value must be between 1 and 9 or equal to -1";
                     (!is_valid).then(|| (level.to_string(), reason.into()))
@@ -48,7 +49,7 @@ impl Row {
                     Some((format!("{number:?}"), reason))
                 }
             },
-            Kind::OneOf(allowed) => (!allowed.contains(&value)).then(|| not_one_of(value, allowed)),
+            Kind::OneOf(allowed) => self.read(text).is_err().then(|| not_one_of(value, allowed)),
             Kind::List([]) if self.name.ends_with(REPLICAS) => self.replica_list_problem(value),
             Kind::List([]) => None,
             Kind::List(allowed) => {

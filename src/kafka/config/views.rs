@@ -23,8 +23,8 @@ pub use consumer_policy::{
 };
 pub use metadata_log::MetadataLogConfig;
 pub use producer::{
-    Acks, InFlightLimit, OffsetFencing, ProducerConfig, ProducerPolicy, RenumberedBatches,
-    TransactionProtocol,
+    Acks, InFlightLimit, OffsetFencing, Partitioner, ProducerConfig, ProducerPolicy,
+    RenumberedBatches, TransactionProtocol,
 };
 pub use share::{ShareConfig, ShareConsumerConfig, ShareGroupConfig, ShareReset};
 pub use topic::{CleanupPolicy, MIN_SEGMENT_BYTES, TopicConfig};

@@ -24,12 +24,19 @@ pub enum PositionReason {
     LogTruncated,
     /// The first record that was fetched but not processed, which kafkajs fetches again.
     Unhandled,
+    /// There was no usable offset: `auto.offset.reset = by_duration:...`.
+    ResetByDuration,
 }
 
 impl PositionReason {
     /// True if `auto.offset.reset` chose the position.
     pub fn is_reset(self) -> bool {
-        matches!(self, PositionReason::ResetToEarliest | PositionReason::ResetToLatest)
+        self == PositionReason::ResetToEarliest || self.is_skipping_reset()
+    }
+
+    /// True if `auto.offset.reset` chose a position that may be past records in the log.
+    pub fn is_skipping_reset(self) -> bool {
+        matches!(self, PositionReason::ResetToLatest | PositionReason::ResetByDuration)
     }
 }
 

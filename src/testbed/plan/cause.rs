@@ -191,11 +191,11 @@ causes! {
     ResentAfterRestart => "Commit the program's progress in one transaction with its records, or deduplicate by an id in the consumer.";
     /// An upstream service sent its output for one record twice, and this one took the second for new work.
     RepeatedUpstream => "Deduplicate by an id that is the same in both records: derive it from the upstream input, and do not generate it for each send.";
-    /// The consumer had no committed offset, or its position was out of range, so it started at the end of the log and
-    /// skipped the earlier records.
+    /// The consumer had no committed offset, or its position was out of range, so it started at the end of the log, or
+    /// as far back as `by_duration` allows, and skipped the earlier records.
     ResetToLatest => "Set auto.offset.reset=earliest, or none to handle a missing position yourself.";
     /// The consumer had no committed offset, or its position was out of range, so it started at the beginning of the
-    /// log and re-read records.
+    /// log, or as far back as `by_duration` allows, and re-read records.
     ResetToEarliest =>
         "Commit offsets regularly and make the work idempotent, or set auto.offset.reset=none to handle the reset yourself.";
     /// An operator or another program changed or deleted the group's committed offset.

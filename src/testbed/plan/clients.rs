@@ -199,5 +199,5 @@ fn settings(
 ) -> Checked<Settings> {
     let given = config.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let id = (!config.contains_key("client.id")).then_some(("client.id", name));
-    Ok(Settings::from_pairs(side, given.chain(id))?.with_library(library))
+    Settings::of_library(side, library).with(given.chain(id))
 }

@@ -328,7 +328,7 @@ fn positions<'m>(
 /// not excuse the earlier records; a reader chooses its own start.
 fn beginning(model: &Model<'_>, group: &str, setup: &GroupSetup, of: &TopicPartition) -> Offset {
     let starts = positions(model, group, of).map(|(_, offset, why)| match why {
-        PositionReason::ResetToLatest if !setup.reader => Offset(0),
+        _ if why.is_skipping_reset() && !setup.reader => Offset(0),
         _ => offset,
     });
     starts.min().unwrap_or_default()

@@ -2,7 +2,7 @@
 //!
 //! The schema is derived from the plan's types, and then adapted to the shorthand that `shorthand` accepts.
 
-use retrial_config::{Kind, Side, rows};
+use retrial_config::{Kind, Side, Support, rows};
 use retrial_plan::{ClientLibrary, Plan};
 use schemars::schema_for;
 use serde_json::{Map, Value, json};
@@ -196,6 +196,10 @@ fn settings(side: Side) -> Value {
             }
             Kind::List(_) => json!({ "type": ["string", "array"] }),
         };
+        // The spellings depend on the client library, so the type only gives editors something to suggest.
+        if matches!(side, Side::Producer | Side::Consumer) && row.support == Support::Modelled {
+            leaf = json!({ "anyOf": [leaf, { "type": ["string", "number"] }] });
+        }
         leaf["description"] = json!(row.meaning);
         insert(&mut root, row.name, leaf);
     }
@@ -220,6 +224,13 @@ fn insert(table: &mut Value, name: &str, leaf: Value) {
     let inner = &mut table["properties"][first];
     if inner.is_null() {
         *inner = json!({ "type": "object", "properties": {}, "additionalProperties": false });
+    }
+    // `partitioner` is a setting, and also the table of `partitioner.class`.
+    if inner["properties"].is_null() {
+        inner["properties"] = json!({});
+        inner["additionalProperties"] = json!(false);
+        let choices = inner["anyOf"].as_array_mut();
+        choices.into_iter().for_each(|choices| choices.push(json!({ "type": "object" })));
     }
     insert(inner, rest, leaf);
 }

@@ -4,11 +4,11 @@
 //! - Defaults that depend on other values in the file are filled in.
 //! - A client library's own names for settings are replaced by Kafka's.
 
-use retrial_config::{BrokerConfig, Side};
+use retrial_config::{BrokerConfig, Setting, Side};
 use retrial_plan::{ClientLibrary, Controllers, ServiceKind};
 
 use super::problem::{Findings, Place};
-use super::tree::{ABOUT, Entry, Node, Table, Value};
+use super::tree::{ABOUT, Entry, Node, Table, Value, text_of};
 
 /// An upper limit. Reports of larger trials are hard to read.
 const MAX_MEMBERS: usize = 64;
@@ -180,18 +180,17 @@ fn library(owner: &Table) -> ClientLibrary {
     ClientLibrary::ALL.into_iter().find(|library| library.name() == name).unwrap_or_default()
 }
 
-/// Translates a library's own setting names and values to Kafka's.
+/// Translates a library's own setting names and values to Kafka's. What is invalid or has no effect stays as it was
+/// written, for `validate` to report.
 fn name_as_kafka(config: Option<&mut Table>, library: ClientLibrary, side: Side) {
     for entry in config.into_iter().flat_map(|config| &mut config.entries) {
-        let own = library.aliases(side).iter().find(|own| own.name == entry.key);
-        let Some(own) = own else { continue };
-        entry.key = own.kafka_name.to_owned();
-        let value = match &entry.node.value {
-            Value::Text(text) => text.clone(),
-            Value::Boolean(value) => value.to_string(),
-            _ => continue,
-        };
-        entry.node.value = Value::Text(own.kafka_value(&value));
+        let setting = Setting::find(library, side, &entry.key).ok().filter(Setting::is_modelled);
+        let Some((setting, text)) = setting.zip(text_of(&entry.node)) else { continue };
+        let Some((row, value)) = setting.row().zip(setting.read(&text).ok()) else { continue };
+        entry.key = row.name.to_owned();
+        if value != text {
+            entry.node.value = Value::Text(value);
+        }
     }
 }
 

@@ -352,3 +352,18 @@ fn flatten(prefix: &str, table: Table, joined: &mut Vec<Entry>) {
         }
     }
 }
+
+/// Converts a value to a string, as it would be written in a properties file.
+pub(super) fn text_of(node: &Node) -> Option<String> {
+    match &node.value {
+        Value::Text(text) => Some(text.clone()),
+        Value::Integer(number) => Some(number.to_string()),
+        Value::Float(number) => Some(number.to_string()),
+        Value::Boolean(value) => Some(value.to_string()),
+        Value::List(parts) => {
+            let parts: Option<Vec<_>> = parts.iter().map(text_of).collect();
+            Some(parts?.join(","))
+        }
+        Value::Table(_) | Value::Other(_) => None,
+    }
+}

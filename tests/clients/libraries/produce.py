@@ -1,17 +1,23 @@
-"""Sends one record for each key and prints the partitions: produce.py ADDRESS TOPIC LIBRARY KEY..."""
+"""Sends one record for each key and prints the partitions: produce.py ADDRESS TOPIC LIBRARY PARTITIONER KEY...
+
+An empty PARTITIONER is the library's default. With librdkafka, the key `-` is none.
+"""
 
 import sys
 
-address, topic, library, *keys = sys.argv[1:]
+address, topic, library, partitioner, *keys = sys.argv[1:]
 
 if library == "librdkafka":
     from confluent_kafka import Producer
 
-    producer = Producer({"bootstrap.servers": address})
+    producer = Producer({"bootstrap.servers": address} | ({"partitioner": partitioner} if partitioner else {}))
     sent = {}
     for key in keys:
         producer.produce(
-            topic, key=key, value=b"", on_delivery=lambda e, m: sent.update({m.key().decode(): m.partition()})
+            topic,
+            key=None if key == "-" else key,
+            value=key,
+            on_delivery=lambda e, m, key=key: sent.update({key: m.partition()}),
         )
     producer.flush()
     print(*[sent[key] for key in keys])

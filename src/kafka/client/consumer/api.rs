@@ -421,11 +421,16 @@ impl Consumer {
     /// to process the records), waits for asynchronous commits, revokes all partitions and leaves the group. Errors are
     /// only reported as events, because the application can no longer react to them.
     pub async fn close(mut self, timeout: Duration) {
-        let deadline = self.shared.clock.now() + timeout;
-        let (in_group, auto_commit) = {
+        let (in_group, auto_commit, timeout) = {
             let mut core = self.shared.lock();
-            (core.group().is_ok(), core.cx.config.enable_auto_commit)
+            let timeout = match core.cx.config.library {
+                // `ClassicKafkaConsumer.createTimerForRequest`
+                ClientLibrary::Java => timeout.min(core.cx.config.common.request_timeout),
+                _ => timeout,
+            };
+            (core.group().is_ok(), core.cx.config.enable_auto_commit, timeout)
         };
+        let deadline = self.shared.clock.now() + timeout;
         if !in_group {
             return;
         }

@@ -23,6 +23,7 @@ pub(crate) struct Context {
     pub(crate) config: ConsumerConfig,
     /// The time at which the application's call or the background task took the lock.
     pub(crate) now: Instant,
+    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) cluster: Cluster<Request>,
     pub(crate) subscription: Subscription,
     pub(crate) events: Events,
@@ -51,6 +52,7 @@ impl Context {
     ) -> Self {
         Context {
             now: env.clock.now(),
+            clock: Arc::clone(&env.clock),
             cluster: Cluster::new(env, bootstrap, cluster_config(&config)),
             subscription: Subscription::default(),
             events,
@@ -101,6 +103,7 @@ impl Context {
         match self.config.auto_offset_reset {
             OffsetReset::Earliest => Some(ResetStrategy::Earliest),
             OffsetReset::Latest => Some(ResetStrategy::Latest),
+            OffsetReset::ByDuration(age) => Some(ResetStrategy::ByDuration(age)),
             OffsetReset::None => None,
         }
     }

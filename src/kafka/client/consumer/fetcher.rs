@@ -1,7 +1,8 @@
 //! Sends fetches and buffers their responses until the application polls (`FetchRequestManager`, `FetchCollector`). At
 //! most one fetch is in flight per broker.
 //!
-//! Departure: fetch sessions (KIP-227) are not used.
+//! Departure: fetch sessions (KIP-227) are not used, and a broker whose data is buffered is still asked for its other
+//! partitions.
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use retrial_events::name_of;

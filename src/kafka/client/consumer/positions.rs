@@ -30,10 +30,15 @@ pub(crate) const LATEST: i64 = -1;
 pub(crate) const EARLIEST: i64 = -2;
 
 impl ResetStrategy {
-    fn timestamp(self) -> i64 {
+    fn timestamp(self, cx: &Context) -> i64 {
         match self {
             ResetStrategy::Earliest => EARLIEST,
             ResetStrategy::Latest => LATEST,
+            ResetStrategy::ByDuration(age) => {
+                let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+                // Negative timestamps have special meanings.
+                Timestamp::from(cx.clock.wall_time()).0.saturating_sub(age).max(0)
+            }
         }
     }
 }
@@ -150,12 +155,15 @@ impl Positions {
         let retry_at = cx.retry_soon();
         for (partition, strategy) in partitions {
             match offsets.get(&partition) {
+                // No record is recent enough. Java asks again once `request.timeout.ms` has passed since it last asked.
+                Some(Ok(Offset(-1))) if matches!(strategy, ResetStrategy::ByDuration(_)) => {}
                 Some(Ok(offset)) => {
                     let offset = *offset;
                     if cx.subscription.reset_to(&partition, strategy, offset) {
                         let why = match strategy {
                             ResetStrategy::Earliest => PositionReason::ResetToEarliest,
                             ResetStrategy::Latest => PositionReason::ResetToLatest,
+                            ResetStrategy::ByDuration(_) => PositionReason::ResetByDuration,
                         };
                         cx.events.emit(|| ClientEvent::PositionSet { partition, offset, why });
                     }
@@ -287,7 +295,8 @@ pub(crate) fn send_resets(cx: &mut Context) {
         for (partition, _) in &partitions {
             cx.subscription.set_retry(partition, retry_at);
         }
-        let requested = partitions.iter().map(|(partition, reset)| (partition, reset.timestamp()));
+        let requested =
+            partitions.iter().map(|(partition, reset)| (partition, reset.timestamp(cx)));
         let request = list_offsets_request(cx, requested);
         cx.cluster.send(node, Request::Reset(partitions), cx.now, |_| request);
     }

@@ -15,6 +15,8 @@ use crate::{
 pub(crate) enum ResetStrategy {
     Earliest,
     Latest,
+    /// The first record that is at most this old.
+    ByDuration(Duration),
 }
 
 /// How partitions are assigned.

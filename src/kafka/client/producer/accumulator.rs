@@ -118,8 +118,7 @@ impl Accumulator {
     fn topic(&mut self, topic: &TopicName) -> &mut TopicQueues {
         if !self.topics.contains_key(topic) {
             let stream = self.rng.stream(&format!("sticky/{topic}"));
-            let sticky =
-                StickyPartitioner::new(self.config.library, self.config.batch_size, stream);
+            let sticky = StickyPartitioner::new(&self.config, stream);
             self.topics.insert(topic.clone(), TopicQueues { sticky, queues: SortedMap::new() });
         }
         self.topics.get_mut(topic).expect("inserted just above")
@@ -137,6 +136,10 @@ impl Accumulator {
         now: Instant,
     ) -> Appended {
         let partitions = metadata.partitions(&record.topic).unwrap_or_default();
+        // librdkafka's `random` is sticky only for records without a key.
+        let is_random = self.config.partitioner == Partitioner::Random && record.key.is_some();
+        let explicit = explicit
+            .or_else(|| is_random.then(|| self.topic(&record.topic).sticky.pick(partitions)));
         loop {
             let topic = self.topic(&record.topic);
             let number = explicit.unwrap_or_else(|| topic.sticky.current(partitions, now));
@@ -510,7 +513,7 @@ impl Accumulator {
         let mut parts: Vec<(i32, BatchBuilder)> = Vec::new();
         for record in batch.records().expect("the producer's own batch is valid") {
             let key = record.key.as_deref();
-            let of_key = key.and_then(|key| partition_for_key(self.config.library, key, count));
+            let of_key = partition_for_key(&self.config, key, count);
             let number = of_key.unwrap_or_else(|| sticky.next_round_robin(partitions));
             if parts.last().is_none_or(|(last, _)| *last != number) {
                 parts.push((number, BatchBuilder::new(self.compression, batch.estimated_size())));

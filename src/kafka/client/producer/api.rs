@@ -89,7 +89,7 @@ impl Producer {
     }
 
     async fn append(&self, record: &ProducerRecord) -> Result<SendFuture> {
-        let deadline = self.shared.clock.now() + self.config.max_block;
+        let start = self.shared.clock.now();
         let mut timer = None;
         let mut ticket = None;
         let result = poll_fn(|cx| {
@@ -98,6 +98,12 @@ impl Producer {
             if let Attempt::Done(result) = attempt {
                 return Poll::Ready(result);
             }
+            let metadata = sender.cluster.metadata();
+            let deadline = match (metadata.partitions(&record.topic), metadata.error(&record.topic))
+            {
+                (None, None) => start + self.config.max_block_without_broker,
+                _ => start + self.config.max_block,
+            };
             sender.batches.waiters.add(cx.waker());
             drop(sender);
             let clock = &self.shared.clock;
@@ -151,9 +157,9 @@ impl Producer {
         {
             return Attempt::Done(Err(ClientError::QueueFull));
         }
-        let key = record.key.as_deref().filter(|_| !self.config.partitioner_ignore_keys);
+        let key = record.key.as_deref();
         let partition =
-            record.partition.or_else(|| partition_for_key(self.config.library, key?, partitions));
+            record.partition.or_else(|| partition_for_key(&self.config, key, partitions));
         let timestamp =
             record.timestamp.unwrap_or_else(|| Timestamp::from(self.shared.clock.wall_time()));
         let now = self.shared.clock.now();

@@ -340,8 +340,8 @@ impl Batches {
         self.fail(sent.id, failure, Some(error), cause, gap);
     }
 
-    /// Splits a batch that is too large for the broker. Kafka splits by `batch.size`; if that gives one part, it
-    /// repeats this until `delivery.timeout.ms` (KAFKA-8350). Departure: here the size is then halved.
+    /// Splits a batch that is too large for the broker. Java splits by `batch.size`, and halves a part that is rejected
+    /// again (KAFKA-8350). Departure: if `batch.size` gives one part, the size is halved at once.
     fn split(&mut self, id: BatchId) {
         let compression = self.accumulator.compression;
         let limit = self.config.batch_size;

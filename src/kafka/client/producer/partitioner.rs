@@ -1,10 +1,10 @@
-//! The default partitioner of each client library.
+//! The partitioners of each client library. The table has the defaults.
 //!
 //! | library | with a key | without a key |
 //! |---|---|---|
 //! | java | murmur2(key) modulo partitions | sticky for about `batch.size` bytes (KIP-480, KIP-794) |
 //! | kafka-python | as Java | random for each record |
-//! | librdkafka | CRC-32(key) modulo partitions; an empty key counts as none | sticky for 10 ms |
+//! | librdkafka | CRC-32(key) modulo partitions; an empty key counts as none | sticky for `sticky.partitioning.linger.ms` |
 //! | kafkajs | as Java | round-robin |
 //!
 //! Each new partition for keyless records is chosen at random; kafkajs only chooses the first at random, and
@@ -14,9 +14,6 @@
 use rand::Rng as _;
 
 use crate::{network::PartitionMetadata, prelude::*};
-
-/// Default of librdkafka's `sticky.partitioning.linger.ms`.
-const LIBRDKAFKA_LINGER: Duration = Duration::from_millis(10);
 
 /// Kafka's murmur2 (`Utils.murmur2`): 32 bits, fixed seed, the tail read little-endian.
 pub(super) fn murmur2(data: &[u8]) -> i32 {
@@ -51,19 +48,32 @@ pub(super) fn to_positive(number: i32) -> i32 {
     number & i32::MAX
 }
 
-/// Returns the partition of a record with this key (`BuiltInPartitioner.partitionForKey`); `None` if the library treats
-/// the key as missing. The result depends on the count in `partitions`, so adding partitions breaks per-key ordering.
-pub fn partition_for_key(library: ClientLibrary, key: &[u8], partitions: i32) -> Option<i32> {
-    match library {
-        ClientLibrary::Java | ClientLibrary::KafkaPython | ClientLibrary::Kafkajs => {
-            Some(to_positive(murmur2(key)) % partitions)
-        }
-        // `rd_kafka_msg_partitioner_consistent_random`
-        ClientLibrary::Librdkafka if key.is_empty() => None,
-        ClientLibrary::Librdkafka => {
-            Some((i64::from(crc32fast::hash(key)) % i64::from(partitions)) as i32)
-        }
-    }
+/// librdkafka's FNV-1a (`rd_fnv1a`), which takes the absolute value, as Sarama does.
+fn fnv1a(data: &[u8]) -> u32 {
+    let step = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+    data.iter().fold(0x811c_9dc5, step).cast_signed().unsigned_abs()
+}
+
+/// Returns the partition of a record with this key (`BuiltInPartitioner.partitionForKey`, `rd_kafka_msg_partitioner`);
+/// `None` if the key does not decide it. The result depends on the count in `partitions`, so adding partitions breaks
+/// per-key ordering.
+pub fn partition_for_key(
+    config: &ProducerConfig,
+    key: Option<&[u8]>,
+    partitions: i32,
+) -> Option<i32> {
+    let or_empty = key.unwrap_or_default();
+    let hash = match config.partitioner {
+        _ if config.partitioner_ignore_keys => return None,
+        Partitioner::Random => return None,
+        Partitioner::Consistent => crc32fast::hash(or_empty),
+        Partitioner::ConsistentRandom => crc32fast::hash(key.filter(|key| !key.is_empty())?),
+        Partitioner::Murmur2 => to_positive(murmur2(or_empty)).cast_unsigned(),
+        Partitioner::Murmur2Random => to_positive(murmur2(key?)).cast_unsigned(),
+        Partitioner::Fnv1a => fnv1a(or_empty),
+        Partitioner::Fnv1aRandom => fnv1a(key?),
+    };
+    Some((hash % partitions.cast_unsigned()).cast_signed())
 }
 
 /// How long records without a key stay on one partition.
@@ -95,11 +105,12 @@ pub(crate) enum LastBatch {
 }
 
 impl StickyPartitioner {
-    pub(crate) fn new(library: ClientLibrary, batch_size: usize, rng: ChaCha8Rng) -> Self {
-        let stickiness = match library {
-            ClientLibrary::Java => Stickiness::Bytes(batch_size.max(1)),
+    pub(crate) fn new(config: &ProducerConfig, rng: ChaCha8Rng) -> Self {
+        let stickiness = match config.library {
+            ClientLibrary::Java => Stickiness::Bytes(config.batch_size.max(1)),
             ClientLibrary::KafkaPython => Stickiness::OneRecord,
-            ClientLibrary::Librdkafka => Stickiness::For(LIBRDKAFKA_LINGER),
+            ClientLibrary::Librdkafka if config.sticky_linger.is_zero() => Stickiness::OneRecord,
+            ClientLibrary::Librdkafka => Stickiness::For(config.sticky_linger),
             ClientLibrary::Kafkajs => Stickiness::RoundRobin,
         };
         let since = Instant::default();
@@ -150,30 +161,45 @@ impl StickyPartitioner {
         number
     }
 
+    fn switch(&mut self, partitions: &[PartitionMetadata]) -> i32 {
+        let chosen = self.pick(partitions);
+        self.current = Some(chosen);
+        self.produced_bytes = 0;
+        chosen
+    }
+
     /// Picks among the partitions with a known leader. If there are none, picks among all, and the batch waits for a
     /// leader.
-    fn switch(&mut self, partitions: &[PartitionMetadata]) -> i32 {
+    pub(crate) fn pick(&mut self, partitions: &[PartitionMetadata]) -> i32 {
         let random = match (self.stickiness, self.current) {
             (Stickiness::RoundRobin, Some(last)) => last as usize + 1,
             _ => to_positive(self.rng.next_u32() as i32) as usize,
         };
         let mut led = (0..).zip(partitions).filter(|(_, partition)| partition.leader.is_some());
         let count = led.clone().count();
-        let chosen = match count {
+        match count {
             0 => (random % partitions.len().max(1)) as i32,
             _ => led.nth(random % count).map_or(0, |(number, _)| number),
-        };
-        self.current = Some(chosen);
-        self.produced_bytes = 0;
-        chosen
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use retrial_config::{Settings, Side};
     use retrial_env::Rng;
 
     use super::*;
+
+    fn config(library: ClientLibrary, pairs: &[(&str, &str)]) -> ProducerConfig {
+        let settings = Settings::of_library(Side::Producer, library).with(pairs.iter().copied());
+        ProducerConfig::from_settings(&settings.unwrap()).unwrap()
+    }
+
+    fn sticky(library: ClientLibrary, batch_size: &str) -> StickyPartitioner {
+        let config = config(library, &[("batch.size", batch_size)]);
+        StickyPartitioner::new(&config, Rng::new(3).stream("sticky"))
+    }
 
     #[test]
     fn murmur2_agrees_with_kafkas_own_test_vectors() {
@@ -194,7 +220,7 @@ mod tests {
     fn a_negative_hash_loses_its_sign_bit_not_its_sign() {
         assert_eq!(to_positive(-1), i32::MAX);
         assert_eq!(to_positive(i32::MIN), 0);
-        let partition = partition_for_key(ClientLibrary::Java, b"foobar", 10);
+        let partition = partition_for_key(&config(ClientLibrary::Java, &[]), Some(b"foobar"), 10);
         assert_eq!(partition, Some((-790332482i32 & i32::MAX) % 10));
     }
 
@@ -207,8 +233,7 @@ mod tests {
 
     #[test]
     fn records_without_a_key_stay_until_batch_size_and_then_move_at_a_full_batch() {
-        let mut sticky =
-            StickyPartitioner::new(ClientLibrary::Java, 100, Rng::new(3).stream("sticky"));
+        let mut sticky = sticky(ClientLibrary::Java, "100");
         let all: Vec<i32> = (0..1000).collect();
         let partitions = partitions(1000, &all);
         let first = sticky.current(&partitions, Instant::default());
@@ -226,8 +251,7 @@ mod tests {
 
     #[test]
     fn partitions_without_a_leader_are_avoided() {
-        let mut sticky =
-            StickyPartitioner::new(ClientLibrary::Java, 1, Rng::new(3).stream("sticky"));
+        let mut sticky = sticky(ClientLibrary::Java, "1");
         let partitions = partitions(6, &[4]);
         for _ in 0..50 {
             assert_eq!(sticky.current(&partitions, Instant::default()), 4);
@@ -237,7 +261,8 @@ mod tests {
 
     #[test]
     fn librdkafka_hashes_keys_with_crc32_and_takes_an_empty_one_for_none() {
-        let partition = |key| partition_for_key(ClientLibrary::Librdkafka, key, 1000);
+        let partition =
+            |key| partition_for_key(&config(ClientLibrary::Librdkafka, &[]), Some(key), 1000);
         // The check value of CRC-32, 0xcbf43926.
         assert_eq!(partition(b"123456789"), Some((0xcbf4_3926_u32 % 1000) as i32));
         assert_eq!(partition(b""), None);
@@ -247,7 +272,7 @@ mod tests {
     fn records_without_a_key_leave_after_one_record_or_ten_milliseconds_elsewhere() {
         let all: Vec<i32> = (0..1000).collect();
         let partitions = partitions(1000, &all);
-        let sticky = |library| StickyPartitioner::new(library, 100, Rng::new(3).stream("sticky"));
+        let sticky = |library| sticky(library, "100");
         let at = |millis| Instant::default() + Duration::from_millis(millis);
 
         let mut python = sticky(ClientLibrary::KafkaPython);

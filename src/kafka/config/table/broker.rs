@@ -26,19 +26,19 @@ settings! {
         "Whether a metadata request for an unknown topic creates it.";
     modelled "auto.leader.rebalance.enable": BOOLEAN => "true",
         "Whether the controller periodically moves leadership back to the preferred replicas.";
-    other "background.threads": int(0) => "10",
+    other "background.threads": int(1) => "10",
         "Threads for background tasks.";
-    modelled "broker.heartbeat.interval.ms": int(0) => "2000",
+    modelled "broker.heartbeat.interval.ms": int(0), Wider(ANY_INT) => "2000",
         "How often a broker sends a heartbeat to the controller.";
-    other "broker.id": int(-1) => "-1",
+    other "broker.id": ANY_INT => "-1",
         "The broker's id.";
     other "broker.rack": TEXT => "",
         "The broker's rack, for rack-aware replica placement and fetching.";
-    modelled "broker.session.timeout.ms": int(0) => "9000",
+    modelled "broker.session.timeout.ms": int(0), Wider(ANY_INT) => "9000",
         "How long the controller waits for a heartbeat before it fences a broker.";
     other "client.quota.callback.class": CLASS => "",
         "Plug-in class that computes client quotas.";
-    other "compression.gzip.level": int_to(-1, 9) => "-1",
+    other "compression.gzip.level": int_to(-1, 9), NotZero => "-1",
         "Default for the topic setting `compression.gzip.level`.";
     other "compression.lz4.level": int_to(1, 17) => "9",
         "Default for the topic setting `compression.lz4.level`.";
@@ -46,7 +46,7 @@ settings! {
         "Default for the topic setting `compression.type`.";
     other "compression.zstd.level": int_to(-131072, 22) => "3",
         "Default for the topic setting `compression.zstd.level`.";
-    modelled "connections.max.idle.ms": long(0) => "600000",
+    modelled "connections.max.idle.ms": long(0), Wider(ANY_LONG) => "600000",
         "How long a connection may be idle before the broker closes it.";
     modelled "controlled.shutdown.enable": BOOLEAN => "true",
         "Whether a broker moves its leaderships to other brokers before it shuts down.";
@@ -66,9 +66,9 @@ settings! {
         "Maximum backoff before a new election, after one that had no winner.";
     modelled "controller.quorum.election.timeout.ms": int(0) => "1000",
         "How long a voter waits without a leader before it starts an election.";
-    modelled "controller.quorum.fetch.max.bytes": int(1) => "8388608",
+    modelled "controller.quorum.fetch.max.bytes": int(1) => "1048576",
         "Maximum bytes of the metadata log in one Fetch response (KIP-1219; the default used to be hard-coded).";
-    modelled "controller.quorum.fetch.snapshot.max.bytes": int(1) => "8388608",
+    modelled "controller.quorum.fetch.snapshot.max.bytes": int(1) => "1048576",
         "Maximum bytes of a metadata snapshot in one FetchSnapshot response.";
     modelled "controller.quorum.fetch.timeout.ms": int(0) => "2000",
         "How long a voter goes without a successful fetch from the leader before it starts an election.";
@@ -84,7 +84,7 @@ settings! {
         "Log directories that get no new partitions.";
     other "create.topic.policy.class.name": CLASS => "",
         "Plug-in class that can reject the creation of topics.";
-    modelled "default.replication.factor": short(1) => "1",
+    modelled "default.replication.factor": short(1), Wider(ANY_INT) => "1",
         "Replication factor of topics that are created without one.";
     other "delete.records.purgatory.purge.interval.requests": ANY_INT => "1",
         "How often, in requests, completed DeleteRecords requests are purged from the purgatory. Retrial removes them immediately.";
@@ -98,11 +98,11 @@ settings! {
         "Name prefix of dead-letter topics.";
     modelled "fetch.max.bytes": int(1024) => "57671680",
         "Maximum bytes in one Fetch response, whatever the client requests.";
-    other "fetch.purgatory.purge.interval.requests": int(0) => "1000",
+    other "fetch.purgatory.purge.interval.requests": ANY_INT => "1000",
         "How often, in requests, completed fetches are purged from the purgatory. Retrial removes them immediately.";
     other "follower.fetch.last.tiered.offset.enable": BOOLEAN => "false",
         "Whether an empty follower starts fetching after the last offset in tiered storage.";
-    modelled "initial.broker.registration.timeout.ms": int(0) => "60000",
+    modelled "initial.broker.registration.timeout.ms": int(0), Wider(ANY_INT) => "60000",
         "How long a starting broker tries to register with the controller before it exits.";
     other "inter.broker.listener.name": TEXT => "",
         "The listener for traffic between brokers.";
@@ -158,13 +158,13 @@ settings! {
         "Threads that read and write sockets.";
     modelled "num.partitions": int(1) => "1",
         "Partition count of topics that are created without one.";
-    other "num.recovery.threads.per.data.dir": int(0) => "2",
+    other "num.recovery.threads.per.data.dir": int(1) => "2",
         "Threads per log directory that recover logs at startup.";
     other "num.replica.alter.log.dirs.threads": ANY_INT => "",
         "Threads that move replicas between log directories.";
-    other "num.replica.fetchers": int(0) => "1",
+    other "num.replica.fetchers": int(1) => "1",
         "Fetcher threads per source broker.";
-    modelled "offset.metadata.max.bytes": int(0) => "4096",
+    modelled "offset.metadata.max.bytes": int(0), Wider(ANY_INT) => "4096",
         "Maximum size of the metadata string of a committed offset.";
     modelled "offsets.commit.timeout.ms": int(1) => "5000",
         "How long an offset commit waits for replication.";
@@ -174,7 +174,7 @@ settings! {
         "How often expired offsets are removed.";
     modelled "offsets.retention.minutes": int(1) => "10080",
         "How long an empty group's offsets are kept.";
-    modelled "offsets.topic.compression.codec": int_to(0, 4) => "0",
+    modelled "offsets.topic.compression.codec": int_to(0, 4), Wider(ANY_INT) => "0",
         "Compression codec id for `__consumer_offsets`.";
     modelled "offsets.topic.num.partitions": int(1) => "50",
         "Partitions of `__consumer_offsets`.";
@@ -198,23 +198,23 @@ settings! {
         "How long a follower backs off after a fetch error.";
     modelled "replica.fetch.max.bytes": int(0) => "1048576",
         "Maximum bytes per partition in a follower's fetch.";
-    modelled "replica.fetch.min.bytes": int(0) => "1",
+    modelled "replica.fetch.min.bytes": int(0), Wider(ANY_INT) => "1",
         "Minimum bytes that a follower's fetch waits for.";
     modelled "replica.fetch.response.max.bytes": int(0) => "10485760",
         "Maximum bytes in the whole response to a follower's fetch.";
-    modelled "replica.fetch.wait.max.ms": int(0) => "500",
+    modelled "replica.fetch.wait.max.ms": int(0), Wider(ANY_INT) => "500",
         "How long a follower's fetch waits at the leader.";
-    modelled "replica.high.watermark.checkpoint.interval.ms": long(0) => "5000",
+    modelled "replica.high.watermark.checkpoint.interval.ms": long(0), Wider(ANY_LONG) => "5000",
         "How often high watermarks are checkpointed to disk.";
-    modelled "replica.lag.time.max.ms": long(0) => "30000",
+    modelled "replica.lag.time.max.ms": long(0), Wider(ANY_LONG) => "30000",
         "How long a follower may fail to catch up before the leader removes it from the ISR.";
     modelled "replica.selector.class": TEXT => "",
         "Class that selects the replica from which a consumer fetches (KIP-392).";
     other "replica.socket.receive.buffer.bytes": ANY_INT => "65536",
         "Socket receive buffer size for replication.";
-    modelled "replica.socket.timeout.ms": int(0) => "30000",
+    modelled "replica.socket.timeout.ms": int(0), Wider(ANY_INT) => "30000",
         "How long a follower waits for its leader's response.";
-    modelled "request.timeout.ms": int(0) => "30000",
+    modelled "request.timeout.ms": int(0), Wider(ANY_INT) => "30000",
         "How long a broker waits for another node's response.";
     other "security.inter.broker.protocol": TEXT => "PLAINTEXT",
         "Security protocol for traffic between brokers.";
@@ -228,11 +228,11 @@ settings! {
         "How long to wait for a connection to another node.";
     other "socket.listen.backlog.size": int(1) => "50",
         "Maximum number of connections waiting to be accepted.";
-    other "socket.receive.buffer.bytes": int(-1) => "102400",
+    other "socket.receive.buffer.bytes": ANY_INT => "102400",
         "Socket receive buffer size (SO_RCVBUF).";
     modelled "socket.request.max.bytes": int(1) => "104857600",
         "Maximum size of a request; a larger one closes its connection.";
-    other "socket.send.buffer.bytes": int(-1) => "102400",
+    other "socket.send.buffer.bytes": ANY_INT => "102400",
         "Socket send buffer size (SO_SNDBUF).";
     other "telemetry.max.bytes": int(1) => "1048576",
         "Maximum size of the metrics that a client may push in one request.";

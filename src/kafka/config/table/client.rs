@@ -1,6 +1,15 @@
 //! Settings that all clients share, with the same type, default and meaning (`CommonClientConfigs`).
 
-use super::{BOOLEAN, LIST, TEXT, int, long, one_of};
+use super::{ANY_LONG, BOOLEAN, Kind, LIST, TEXT, double, int, int_to, long, one_of};
+use crate::ClientLibrary::Librdkafka;
+
+/// The ranges that only clients enforce for settings that they share with brokers (`SaslConfigs`).
+pub(super) const RANGES: [(&str, Kind); 4] = [
+    ("sasl.login.refresh.buffer.seconds", int_to(0, 3600)),
+    ("sasl.login.refresh.min.period.seconds", int_to(0, 900)),
+    ("sasl.login.refresh.window.factor", double(0.5, 1.0)),
+    ("sasl.login.refresh.window.jitter", double(0.0, 0.25)),
+];
 
 settings! {
     other "bootstrap.controllers": LIST => "",
@@ -13,7 +22,7 @@ settings! {
         "How the client resolves a broker's host name.";
     modelled "client.id": TEXT => "",
         "The name under which the client appears in the broker's logs and member ids. The testbed sets it to the actor's name.";
-    other "connections.max.idle.ms": long(-1) => "540000",
+    other "connections.max.idle.ms": ANY_LONG => "540000",
         "How long a connection may be idle before the client closes it.";
     other "enable.metrics.push": BOOLEAN => "true",
         "Whether the client sends its metrics to the cluster.";
@@ -25,7 +34,7 @@ settings! {
         "How often the client refreshes its metadata even if nothing indicates a change.";
     other "metadata.recovery.rebootstrap.trigger.ms": long(0) => "300000",
         "How long a client goes without metadata before it returns to the bootstrap servers.";
-    modelled "metadata.recovery.strategy": one_of(&["none", "rebootstrap"]) => "rebootstrap",
+    modelled "metadata.recovery.strategy": one_of(&["none", "rebootstrap"]), AnyCase => "rebootstrap",
         "Whether a client that can reach no known broker returns to the bootstrap servers (KIP-899).";
     other "metric.reporters": LIST => "org.apache.kafka.common.metrics.JmxReporter",
         "Metrics reporter classes.";
@@ -49,12 +58,14 @@ settings! {
         "The SASL mechanism with which the client authenticates.";
     other "sasl.oauthbearer.header.urlencode": BOOLEAN => "false",
         "Whether the client id and secret are URL-encoded for the OAuth provider.";
-    other "security.protocol": one_of(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]) => "PLAINTEXT",
+    other "security.protocol": one_of(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), AnyCase => "PLAINTEXT",
         "How connections are secured.";
     other "send.buffer.bytes": int(-1) => "131072",
         "The socket's send buffer.";
-    other "socket.connection.setup.timeout.max.ms": long(0) => "30000",
+    other "socket.connection.setup.timeout.max.ms": ANY_LONG => "30000",
         "Upper bound of the connection timeout, which grows with each failure.";
-    modelled "socket.connection.setup.timeout.ms": long(0) => "10000",
+    modelled "socket.connection.setup.timeout.ms": long(0), Wider(ANY_LONG) => "10000",
         "How long to wait for a connection to be established.";
+    modelled "topic.metadata.refresh.interval.ms": int(-1), Only(Librdkafka) => "300000",
+        "Only in librdkafka: how often the client refreshes its metadata. With -1 or 0 it waits until the metadata expires, after `metadata.max.age.ms`.";
 }

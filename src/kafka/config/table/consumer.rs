@@ -1,16 +1,17 @@
 //! Consumer-specific settings (`ConsumerConfig`).
 
-use super::{BOOLEAN, TEXT, int, list_of, one_of};
+use super::{ANY_INT, BOOLEAN, LIST, TEXT, int, list_of, one_of};
+use crate::ClientLibrary::{Kafkajs, Librdkafka};
 
 settings! {
     modelled "allow.auto.create.topics": BOOLEAN => "true",
         "Whether subscribing to or being assigned an unknown topic may create it.";
     modelled "auto.commit.interval.ms": int(0) => "5000",
-        "With `enable.auto.commit`, how often `poll()` commits the records that earlier polls returned.";
-    modelled "auto.commit.threshold": int(0) => "0",
+        "With `enable.auto.commit`, how often `poll()` commits the records that earlier polls returned. In librdkafka, 0 stops the timer.";
+    modelled "auto.commit.threshold": int(0), Only(Kafkajs) => "0",
         "Only in kafkajs (`autoCommitThreshold`): the number of handled records after which it commits in the middle of a batch. 0 disables it.";
-    modelled "auto.offset.reset": one_of(&["earliest", "latest", "none"]) => "latest",
-        "Where a consumer starts if its group has no committed offset, or if its position is out of range: at the start of the log, at its end, or with an exception. It has no effect otherwise.";
+    modelled "auto.offset.reset": one_of(&["earliest", "latest", "none"]), OrDuration => "latest",
+        "Where a consumer starts if its group has no committed offset, or if its position is out of range: at the start of the log, at its end, or with an exception. Java's `by_duration:PT1H` starts at the first record of the last hour, and waits until there is one. It has no effect otherwise.";
     modelled "check.crcs": BOOLEAN => "true",
         "Whether to verify the checksum of every fetched batch.";
     modelled "client.rack": TEXT => "",
@@ -19,7 +20,7 @@ settings! {
         "Timeout of blocking calls such as `commitSync()` and `position()`.";
     modelled "enable.auto.commit": BOOLEAN => "true",
         "Whether the client commits automatically. `poll()` and a rebalance commit what earlier polls returned. `close()` also commits the latest batch, processed or not.";
-    modelled "enable.auto.offset.store": BOOLEAN => "true",
+    modelled "enable.auto.offset.store": BOOLEAN, Only(Librdkafka) => "true",
         "Only in librdkafka: whether a record's offset is stored for the next commit as soon as the record is returned. If false, the application stores it (loop step `store-offsets`).";
     other "exclude.internal.topics": BOOLEAN => "true",
         "Whether pattern subscriptions exclude internal topics.";
@@ -31,13 +32,13 @@ settings! {
         "Minimum bytes that a broker accumulates before it responds to a fetch.";
     modelled "group.id": TEXT => "",
         "The consumer group, which shares partitions and committed offsets. The testbed sets it for groups.";
-    modelled "group.instance.id": TEXT => "",
+    modelled "group.instance.id": TEXT, NotEmpty => "",
         "Makes the member static (KIP-345): it can restart within its session timeout without causing a rebalance.";
-    modelled "group.protocol": one_of(&["classic", "consumer"]) => "classic",
+    modelled "group.protocol": one_of(&["classic", "consumer"]), AnyCase => "classic",
         "Who computes the assignment: the group's leader (classic), or the coordinator (consumer, KIP-848).";
     modelled "group.remote.assignor": TEXT => "",
         "The server-side assignor for the consumer protocol: `uniform` or `range`.";
-    modelled "heartbeat.interval.ms": int(0) => "3000",
+    modelled "heartbeat.interval.ms": int(0), Wider(ANY_INT) => "3000",
         "How often a member sends a heartbeat, which is also how it learns of rebalances. Keep it at or below a third of `session.timeout.ms`.";
     other "internal.throw.on.fetch.stable.offset.unsupported": BOOLEAN => "false",
         "Whether a consumer fails if the broker does not support fetching stable offsets. Kafka Streams sets it.";
@@ -51,15 +52,17 @@ settings! {
         "Maximum time between polls. After it the client assumes that the application is stuck and leaves the group, so its partitions are reassigned.";
     modelled "max.poll.records": int(1) => "500",
         "Maximum number of records that one `poll()` returns.";
-    modelled "partition.assignment.strategy": list_of(&[ "range", "roundrobin", "sticky", "cooperative-sticky", "RangeAssignor", "RoundRobinAssignor", "StickyAssignor", "CooperativeStickyAssignor"]) => "range,cooperative-sticky",
+    modelled "message.max.bytes": int(0), Only(Librdkafka) => "1000000",
+        "Only in librdkafka: the least that `fetch.max.bytes` may be.";
+    modelled "partition.assignment.strategy": list_of(&[ "range", "roundrobin", "sticky", "cooperative-sticky", "RangeAssignor", "RoundRobinAssignor", "StickyAssignor", "CooperativeStickyAssignor"]), Wider(LIST) => "range,cooperative-sticky",
         "The assignors that the member supports, in order of preference, as short names or Java class names.";
     other "receive.buffer.bytes": int(-1) => "65536",
         "The socket's receive buffer.";
-    modelled "session.timeout.ms": int(0) => "45000",
+    modelled "session.timeout.ms": int(0), Wider(ANY_INT) => "45000",
         "How long the coordinator waits for a heartbeat before it removes the member and reassigns its partitions.";
     modelled "share.acknowledgement.mode": one_of(&["implicit", "explicit"]) => "implicit",
         "Whether the application acknowledges each record explicitly. In implicit mode, the next `poll()` or commit accepts all records of the last poll.";
-    modelled "share.acquire.mode": one_of(&["batch_optimized", "record_limit"]) => "batch_optimized",
+    modelled "share.acquire.mode": one_of(&["batch_optimized", "record_limit"]), AnyCase => "batch_optimized",
         "Whether a share consumer acquires whole batches, or never more than `max.poll.records`.";
     other "value.deserializer": TEXT => "",
         "Deserializer class for values.";

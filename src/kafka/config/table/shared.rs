@@ -48,7 +48,7 @@ settings! {
         "Whether tokens are accepted without verifying their audience.";
     other "sasl.oauthbearer.allow.unverified.issuer": BOOLEAN => "false",
         "Whether tokens are accepted without verifying their issuer.";
-    other "sasl.oauthbearer.assertion.algorithm": TEXT => "RS256",
+    other "sasl.oauthbearer.assertion.algorithm": one_of(&["ES256", "RS256"]), AnyCase => "RS256",
         "The signing algorithm for OAuth assertions.";
     other "sasl.oauthbearer.assertion.claim.aud": TEXT => "",
         "The audience claim of an OAuth assertion.";
@@ -104,7 +104,7 @@ settings! {
         "Classes that supply Java security providers.";
     other "ssl.cipher.suites": LIST => "",
         "The enabled TLS cipher suites; by default, all that are available.";
-    served "ssl.enabled.protocols": list_of(&["TLSv1.2", "TLSv1.3"]) => "TLSv1.2,TLSv1.3",
+    served "ssl.enabled.protocols": list_of(&["TLSv1.2", "TLSv1.3"]), Wider(LIST) => "TLSv1.2,TLSv1.3",
         "The enabled TLS versions.";
     other "ssl.endpoint.identification.algorithm": TEXT => "https",
         "How a client verifies the server's host name; empty disables verification.";
@@ -122,7 +122,7 @@ settings! {
         "The key store file, with the private key and certificate chain.";
     other "ssl.keystore.password": PASSWORD => "",
         "The password of the key store; not used with PEM.";
-    served "ssl.keystore.type": STORES => "JKS",
+    served "ssl.keystore.type": STORES, Wider(TEXT) => "JKS",
         "The format of the key store. Retrial supports only PEM.";
     other "ssl.protocol": TEXT => "TLSv1.3",
         "The protocol of Java's `SSLContext`.";
@@ -138,6 +138,6 @@ settings! {
         "The trust store file, with the trusted CA certificates.";
     other "ssl.truststore.password": PASSWORD => "",
         "The password of the trust store; not used with PEM.";
-    served "ssl.truststore.type": STORES => "JKS",
+    served "ssl.truststore.type": STORES, Wider(TEXT) => "JKS",
         "The format of the trust store. Retrial supports only PEM.";
 }

@@ -1,11 +1,11 @@
 //! Topic settings. One that is not set falls back to the broker's default (see `views/topic.rs`).
 
-use super::{BOOLEAN, LIST, double, int, int_to, list_of, long, one_of};
+use super::{ANY_INT, ANY_LONG, BOOLEAN, LIST, double, int, int_to, list_of, long, one_of};
 
 settings! {
     modelled "cleanup.policy": list_of(&["compact", "delete"]) => "delete",
         "What happens to old segments: they are deleted, or compacted to the last record of each key. An empty value keeps everything.";
-    other "compression.gzip.level": int_to(-1, 9) => "-1",
+    other "compression.gzip.level": int_to(-1, 9), NotZero => "-1",
         "Compression level for gzip, if the broker compresses.";
     other "compression.lz4.level": int_to(1, 17) => "9",
         "Compression level for lz4, if the broker compresses.";
@@ -27,7 +27,7 @@ settings! {
         "Replicas whose replication is throttled on the follower's side.";
     modelled "index.interval.bytes": int(0) => "4096",
         "Bytes of log between entries of the offset index.";
-    modelled "internal.segment.bytes": int(14) => "",
+    modelled "internal.segment.bytes": int(14), Wider(ANY_INT) => "",
         "Overrides `segment.bytes`. Kafka has it for tests that need segments smaller than 1 MiB.";
     other "leader.replication.throttled.replicas": LIST => "",
         "Replicas whose replication is throttled on the leader's side.";
@@ -37,11 +37,11 @@ settings! {
         "Age at which segments that are in tiered storage are deleted locally.";
     modelled "max.compaction.lag.ms": long(1) => "9223372036854775807",
         "Maximum time before a record becomes eligible for compaction.";
-    other "max.decompressed.message.bytes": int(0) => "2147483639",
+    other "max.decompressed.message.bytes": int_to(1, 2_147_483_639) => "2147483639",
         "Maximum size of a batch after decompression. Retrial's limit is 128 MiB, or 128 times the compressed size.";
     modelled "max.message.bytes": int(0) => "1048588",
         "Maximum size of a record batch that the topic accepts.";
-    modelled "message.timestamp.after.max.ms": long(0) => "9223372036854775807",
+    modelled "message.timestamp.after.max.ms": long(0) => "3600000",
         "How far ahead of the broker's clock a record's timestamp may be.";
     modelled "message.timestamp.before.max.ms": long(0) => "9223372036854775807",
         "How far behind the broker's clock a record's timestamp may be.";
@@ -65,7 +65,7 @@ settings! {
         "Delete tiered data when tiering ends.";
     other "remote.storage.enable": BOOLEAN => "false",
         "Whether the topic uses tiered storage.";
-    modelled "retention.bytes": long(-1) => "-1",
+    modelled "retention.bytes": long(-1), Wider(ANY_LONG) => "-1",
         "Partition size above which the oldest segments are deleted; -1 means no limit.";
     modelled "retention.ms": long(-1) => "604800000",
         "Age of a segment's newest record at which the segment is deleted; -1 means no limit.";

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use retrial_types::SortedMap;
 
-use super::super::settings::{ConfigError, Settings, conflict};
+use super::super::{
+    error::{ConfigError, conflict},
+    settings::Settings,
+};
 use super::{
     consumer_groups::ConsumerGroupSettings, metadata_log::MetadataLogConfig,
     replication::ReplicationConfig, topic::TopicConfig, transaction::TransactionConfig,

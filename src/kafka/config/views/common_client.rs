@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use super::super::settings::Settings;
+use super::super::{
+    error::{ConfigError, conflict},
+    library::ClientLibrary,
+    settings::Settings,
+};
 
 /// How a client reaches brokers (`CommonClientConfigs`).
 #[derive(Clone, PartialEq, Debug)]
@@ -22,8 +26,17 @@ pub struct CommonClientConfig {
 }
 
 impl CommonClientConfig {
-    pub(super) fn of(settings: &Settings) -> Self {
-        CommonClientConfig {
+    pub(super) fn of(settings: &Settings) -> Result<Self, Vec<ConfigError>> {
+        let (first, most) = ("reconnect.backoff.ms", "reconnect.backoff.max.ms");
+        if settings.library() == ClientLibrary::Librdkafka
+            && settings.int(most) < settings.int(first)
+        {
+            return conflict(
+                &[first, most],
+                format!("librdkafka requires {most} to be at least {first}"),
+            );
+        }
+        Ok(CommonClientConfig {
             client_id: settings.text("client.id").into(),
             request_timeout: settings.millis("request.timeout.ms"),
             retry_backoff: settings.millis("retry.backoff.ms"),
@@ -31,8 +44,20 @@ impl CommonClientConfig {
             reconnect_backoff: settings.millis("reconnect.backoff.ms"),
             reconnect_backoff_max: settings.millis("reconnect.backoff.max.ms"),
             connection_setup_timeout: settings.millis("socket.connection.setup.timeout.ms"),
-            metadata_max_age: settings.millis("metadata.max.age.ms"),
+            metadata_max_age: metadata_max_age(settings),
             rebootstraps: settings.text("metadata.recovery.strategy") == "rebootstrap",
-        }
+        })
+    }
+}
+
+/// Returns the time between two refreshes. librdkafka has a timer for them, and also refreshes metadata that has expired
+/// (`rd_kafka_topic_scan_all`). By default that takes three periods of the timer.
+fn metadata_max_age(settings: &Settings) -> Duration {
+    const NAME: &str = "metadata.max.age.ms";
+    let period = settings.millis("topic.metadata.refresh.interval.ms");
+    match settings.millis(NAME) {
+        age if settings.library() != ClientLibrary::Librdkafka || period.is_zero() => age,
+        age if settings.is_set(NAME) => age.min(period),
+        _ => period,
     }
 }

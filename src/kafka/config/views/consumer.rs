@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use super::super::{
+    error::{ConfigError, conflict},
     library::ClientLibrary,
-    settings::{ConfigError, Settings, conflict},
+    settings::Settings,
+    values::{by_duration, is_topic_name},
 };
 use super::consumer_policy::ConsumerPolicy;
 
@@ -15,6 +17,8 @@ pub enum OffsetReset {
     Earliest,
     Latest,
     None,
+    /// At the first record that is at most this old (KIP-1106).
+    ByDuration(Duration),
 }
 
 /// An entry of `partition.assignment.strategy`.
@@ -91,6 +95,7 @@ pub struct ConsumerConfig {
     pub remote_assignor: Option<String>,
     pub client_rack: String,
     pub enable_auto_commit: bool,
+    /// [`Duration::MAX`] if the client commits only in a rebalance and when it closes.
     pub auto_commit_interval: Duration,
     /// The number of handled records after which kafkajs commits within a batch.
     pub auto_commit_threshold: Option<usize>,
@@ -137,11 +142,15 @@ impl ConsumerConfig {
         let group_protocol = protocol(settings)?;
         let heartbeat = "heartbeat.interval.ms";
         let session = "session.timeout.ms";
-        if settings.int(heartbeat) >= settings.int(session) {
+        let group_id = settings.optional_text("group.id");
+        // librdkafka does not compare the two, and its member then loses its session.
+        if group_id.is_some()
+            && settings.library() != ClientLibrary::Librdkafka
+            && settings.int(heartbeat) >= settings.int(session)
+        {
             let reason = "Heartbeat must be set lower than the session timeout";
             return conflict(&[heartbeat, session], reason);
         }
-        let group_id = settings.optional_text("group.id");
         of_library(settings, group_protocol)?;
         let auto_commit = "enable.auto.commit";
         if group_id.is_none() && settings.is_set(auto_commit) && settings.boolean(auto_commit) {
@@ -156,13 +165,16 @@ impl ConsumerConfig {
             group_protocol,
             remote_assignor: settings.optional_text("group.remote.assignor"),
             client_rack: settings.text("client.rack").into(),
-            auto_commit_interval: settings.millis("auto.commit.interval.ms"),
+            auto_commit_interval: match settings.millis("auto.commit.interval.ms") {
+                Duration::ZERO if settings.library() == ClientLibrary::Librdkafka => Duration::MAX,
+                interval => interval,
+            },
             auto_commit_threshold: Some(settings.usize("auto.commit.threshold"))
                 .filter(|records| *records > 0),
             stores_offsets: settings.boolean("enable.auto.offset.store"),
-            auto_offset_reset: offset_reset(settings),
+            auto_offset_reset: offset_reset(settings)?,
             max_poll_records: match settings.library() {
-                // librdkafka has no such setting: a call returns one record.
+                // In librdkafka the setting is for share consumers: a call returns one record.
                 ClientLibrary::Librdkafka => 1,
                 // A batch of kafkajs has all records that a fetch returned for one partition.
                 ClientLibrary::Kafkajs => usize::MAX,
@@ -184,10 +196,12 @@ impl ConsumerConfig {
                 "read_committed" => IsolationLevel::ReadCommitted,
                 _ => IsolationLevel::ReadUncommitted,
             },
-            common: super::CommonClientConfig::of(settings),
+            common: super::CommonClientConfig::of(settings)?,
             default_api_timeout: match settings.library() {
                 // A commit waits for the coordinator as long as a session lasts (`rd_kafka_cgrp_defer_offset_commit`).
-                ClientLibrary::Librdkafka => settings.millis(session),
+                ClientLibrary::Librdkafka if !settings.is_set("default.api.timeout.ms") => {
+                    settings.millis(session)
+                }
                 _ => settings.millis("default.api.timeout.ms"),
             },
             allow_auto_create_topics: settings.boolean("allow.auto.create.topics"),
@@ -197,12 +211,16 @@ impl ConsumerConfig {
     }
 }
 
-fn offset_reset(settings: &Settings) -> OffsetReset {
-    match settings.text("auto.offset.reset") {
-        "earliest" => OffsetReset::Earliest,
-        "none" => OffsetReset::None,
+fn offset_reset(settings: &Settings) -> Result<OffsetReset, Vec<ConfigError>> {
+    const NAME: &str = "auto.offset.reset";
+    let text = settings.text(NAME);
+    Ok(match (text, by_duration(text)) {
+        (_, Some(age)) if settings.library() == ClientLibrary::Java => OffsetReset::ByDuration(age),
+        (_, Some(_)) => return conflict(&[NAME], "only the Java client has by_duration"),
+        ("earliest", _) => OffsetReset::Earliest,
+        ("none", _) => OffsetReset::None,
         _ => OffsetReset::Latest,
-    }
+    })
 }
 
 /// Returns the group protocol. Rejects the settings of the other one (`checkUnsupportedConfigsPostProcess`).
@@ -221,7 +239,7 @@ fn protocol(settings: &Settings) -> Result<GroupProtocol, Vec<ConfigError>> {
         _ => {}
     }
     let mut names = protocol.foreign_settings().to_vec();
-    names.retain(|name| settings.is_set(name));
+    names.retain(|name| settings.is_set(name) && !settings.text(name).is_empty());
     if names.is_empty() {
         return Ok(protocol);
     }
@@ -230,17 +248,9 @@ fn protocol(settings: &Settings) -> Result<GroupProtocol, Vec<ConfigError>> {
     conflict(&names, reason)
 }
 
-/// Applies library-specific validation, and rejects settings that the library does not have.
+/// Applies library-specific validation.
 fn of_library(settings: &Settings, protocol: GroupProtocol) -> Result<(), Vec<ConfigError>> {
     let library = settings.library();
-    let store = "enable.auto.offset.store";
-    let threshold = "auto.commit.threshold";
-    if settings.is_set(store) && library != ClientLibrary::Librdkafka {
-        return conflict(&[store], "only librdkafka has enable.auto.offset.store");
-    }
-    if settings.is_set(threshold) && library != ClientLibrary::Kafkajs {
-        return conflict(&[threshold], "only kafkajs has autoCommitThreshold");
-    }
     let has_group = !settings.text("group.id").is_empty();
     match library {
         ClientLibrary::Librdkafka if !has_group => {
@@ -259,8 +269,34 @@ fn of_library(settings: &Settings, protocol: GroupProtocol) -> Result<(), Vec<Co
                 "librdkafka requires max.poll.interval.ms to be at least session.timeout.ms",
             )
         }
+        ClientLibrary::Librdkafka => librdkafka_fetch_sizes(settings),
+        ClientLibrary::Java => java_instance_id(settings),
         _ => Ok(()),
     }
+}
+
+/// Checks that `group.instance.id` could be a topic's name (`JoinGroupRequest.validateGroupInstanceId`).
+fn java_instance_id(settings: &Settings) -> Result<(), Vec<ConfigError>> {
+    const NAME: &str = "group.instance.id";
+    let id = settings.text(NAME);
+    if id.is_empty() || is_topic_name(id) {
+        return Ok(());
+    }
+    conflict(&[NAME], format!("{NAME} may have up to 249 letters, digits, `.`, `_` and `-`"))
+}
+
+/// Checks the sizes of fetches as `rd_kafka_conf_finalize` does.
+fn librdkafka_fetch_sizes(settings: &Settings) -> Result<(), Vec<ConfigError>> {
+    let (min, max, record) = ("fetch.min.bytes", "fetch.max.bytes", "message.max.bytes");
+    if !(1..=100_000_000).contains(&settings.int(min)) {
+        return conflict(&[min], format!("librdkafka requires {min} to be from 1 to 100000000"));
+    }
+    let least = settings.int(record);
+    if settings.is_set(max) && settings.int(max) < least {
+        let reason = format!("librdkafka requires {max} to be at least {record}, which is {least}");
+        return conflict(&[max, record], reason);
+    }
+    Ok(())
 }
 
 /// Returns the assignors, given by short name or by the class name in Kafka's documentation.
@@ -282,8 +318,12 @@ fn assignors(settings: &Settings) -> Result<Vec<AssignorKind>, Vec<ConfigError>>
     {
         return conflict(&[NAME], format!("{} has no assignor `sticky`", library.name()));
     }
-    if kinds.is_empty() {
-        return conflict(&[NAME], "at least one assignor is needed to join a group");
+    let cooperative = kinds.iter().filter(|kind| **kind == AssignorKind::CooperativeSticky).count();
+    if library == ClientLibrary::Librdkafka && (1..kinds.len()).contains(&cooperative) {
+        return conflict(
+            &[NAME],
+            "librdkafka cannot combine `cooperative-sticky` with another assignor",
+        );
     }
     Ok(kinds)
 }
@@ -294,8 +334,7 @@ mod tests {
     use crate::Side;
 
     fn config(pairs: &[(&str, &str)]) -> Result<ConsumerConfig, Vec<ConfigError>> {
-        let settings = Settings::from_pairs(Side::Consumer, pairs.iter().copied()).unwrap();
-        ConsumerConfig::from_settings(&settings)
+        ConsumerConfig::from_settings(&Settings::from_pairs(Side::Consumer, pairs.iter().copied())?)
     }
 
     #[test]
@@ -318,8 +357,8 @@ mod tests {
     #[test]
     fn librdkafka_rejects_what_java_accepts() {
         let with = |pairs: &[(&str, &str)]| {
-            let settings = Settings::from_pairs(Side::Consumer, pairs.iter().copied()).unwrap();
-            ConsumerConfig::from_settings(&settings.with_library(ClientLibrary::Librdkafka))
+            let settings = Settings::of_library(Side::Consumer, ClientLibrary::Librdkafka);
+            ConsumerConfig::from_settings(&settings.with(pairs.iter().copied())?)
         };
         assert!(with(&[]).is_err());
         assert!(with(&[("group.id", "billing")]).is_ok());
@@ -341,6 +380,6 @@ mod tests {
 
     #[test]
     fn a_heartbeat_must_fit_into_the_session() {
-        assert!(config(&[("session.timeout.ms", "3000")]).is_err());
+        assert!(config(&[("group.id", "billing"), ("session.timeout.ms", "3000")]).is_err());
     }
 }

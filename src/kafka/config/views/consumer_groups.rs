@@ -71,7 +71,7 @@ impl ConsumerGroupSettings {
             session_timeout: settings.millis("group.consumer.session.timeout.ms"),
             max_size: settings.usize("group.consumer.max.size"),
             regex_refresh_interval: settings.millis("group.consumer.regex.refresh.interval.ms"),
-            migration: match &*settings.text("group.consumer.migration.policy").to_lowercase() {
+            migration: match settings.text("group.consumer.migration.policy") {
                 "upgrade" => MigrationPolicy::Upgrade,
                 "downgrade" => MigrationPolicy::Downgrade,
                 "disabled" => MigrationPolicy::Disabled,

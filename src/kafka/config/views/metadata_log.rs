@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use super::super::settings::{ConfigError, Settings, conflict};
+use super::super::{
+    error::{ConfigError, conflict},
+    settings::Settings,
+};
 
 /// Size and time limits of the metadata log and its snapshots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -5,8 +5,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::super::{
+    error::{ConfigError, conflict},
     library::ClientLibrary,
-    settings::{ConfigError, Settings, conflict},
+    settings::Settings,
 };
 
 /// `acks`: which replicas must have a batch before the leader acknowledges it.
@@ -25,6 +26,36 @@ impl Acks {
             Acks::None => "0",
             Acks::Leader => "1",
             Acks::All => "all",
+        }
+    }
+}
+
+/// How a key chooses its partition, by the names of librdkafka's `partitioner`. Those without `Random` hash a missing
+/// key as an empty one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
+pub enum Partitioner {
+    Random,
+    Consistent,
+    ConsistentRandom,
+    Murmur2,
+    /// Also the partitioner of Java, kafka-python and kafkajs.
+    Murmur2Random,
+    Fnv1a,
+    Fnv1aRandom,
+}
+
+impl Partitioner {
+    fn of(settings: &Settings) -> Self {
+        match settings.text("partitioner") {
+            _ if settings.library() != ClientLibrary::Librdkafka => Partitioner::Murmur2Random,
+            "random" => Partitioner::Random,
+            "consistent" => Partitioner::Consistent,
+            "murmur2" => Partitioner::Murmur2,
+            "murmur2_random" => Partitioner::Murmur2Random,
+            "fnv1a" => Partitioner::Fnv1a,
+            "fnv1a_random" => Partitioner::Fnv1aRandom,
+            _ => Partitioner::ConsistentRandom,
         }
     }
 }
@@ -101,9 +132,15 @@ pub struct ProducerConfig {
     /// `queue.buffering.max.messages`: the number of buffered records at which librdkafka rejects further sends.
     pub max_buffered: Option<usize>,
     pub max_block: Duration,
+    /// How long a send waits for metadata while no broker responds.
+    pub max_block_without_broker: Duration,
     pub max_request_size: usize,
     pub common: super::CommonClientConfig,
+    /// [`Duration::MAX`] if records never expire.
     pub delivery_timeout: Duration,
+    pub partitioner: Partitioner,
+    /// How long librdkafka keeps records without a key on one partition.
+    pub sticky_linger: Duration,
     pub partitioner_ignore_keys: bool,
     pub compression: String,
     pub transactional_id: Option<String>,
@@ -135,13 +172,25 @@ impl ProducerConfig {
             retries,
             max_in_flight,
             batch_size: settings.usize("batch.size"),
-            linger: settings.millis("linger.ms"),
+            // librdkafka shortens its default, so that a batch is sent before it expires.
+            linger: match linger(settings) {
+                linger
+                    if linger >= delivery_timeout
+                        && settings.library() == ClientLibrary::Librdkafka =>
+                {
+                    delivery_timeout.saturating_sub(Duration::from_micros(100))
+                }
+                linger => linger,
+            },
             buffer_memory: settings.usize("buffer.memory"),
-            max_buffered: max_buffered(settings)?,
+            max_buffered: max_buffered(settings),
             max_block: settings.millis("max.block.ms"),
+            max_block_without_broker: max_block_without_broker(settings, delivery_timeout),
             max_request_size: settings.usize("max.request.size"),
-            common: super::CommonClientConfig::of(settings),
+            common: super::CommonClientConfig::of(settings)?,
             delivery_timeout,
+            partitioner: Partitioner::of(settings),
+            sticky_linger: sticky_linger(settings),
             partitioner_ignore_keys: settings.boolean("partitioner.ignore.keys"),
             compression: settings.text("compression.type").into(),
             transactional_id: settings.optional_text(TRANSACTIONAL_ID),
@@ -179,16 +228,35 @@ fn retries(settings: &Settings) -> u32 {
     }
 }
 
-fn max_buffered(settings: &Settings) -> Result<Option<usize>, Vec<ConfigError>> {
-    const NAME: &str = "queue.buffering.max.messages";
+fn max_buffered(settings: &Settings) -> Option<usize> {
+    let messages = settings.usize("queue.buffering.max.messages");
+    (settings.library() == ClientLibrary::Librdkafka && messages > 0).then_some(messages)
+}
+
+/// librdkafka has no `max.block.ms`, and its records wait for metadata in its queue. So Java's default must not cut a
+/// longer `message.timeout.ms` short.
+fn max_block_without_broker(settings: &Settings, delivery_timeout: Duration) -> Duration {
+    let max_block = settings.millis("max.block.ms");
+    let is_queued =
+        settings.library() == ClientLibrary::Librdkafka && !settings.is_set("max.block.ms");
+    if is_queued { max_block.max(delivery_timeout) } else { max_block }
+}
+
+/// Returns `linger.ms`, which may have a fraction in librdkafka.
+fn linger(settings: &Settings) -> Duration {
     match settings.library() {
         ClientLibrary::Librdkafka => {
-            Ok(Some(settings.usize(NAME)).filter(|messages| *messages > 0))
+            Duration::from_micros((settings.double("linger.ms") * 1000.0) as u64)
         }
-        _ if settings.is_set(NAME) => {
-            conflict(&[NAME], "only librdkafka has queue.buffering.max.messages")
-        }
-        _ => Ok(None),
+        _ => settings.millis("linger.ms"),
+    }
+}
+
+fn sticky_linger(settings: &Settings) -> Duration {
+    const NAME: &str = "sticky.partitioning.linger.ms";
+    match settings.is_set(NAME) {
+        true => settings.millis(NAME),
+        false => Duration::from_millis((2.0 * settings.double("linger.ms")).min(900_000.0) as u64),
     }
 }
 
@@ -258,7 +326,8 @@ fn delivery_timeout(settings: &Settings) -> Result<Duration, Vec<ConfigError>> {
         ClientLibrary::Kafkajs => return Ok(kafkajs_longest_send(settings).min(given)),
         ClientLibrary::Java | ClientLibrary::KafkaPython => {}
     }
-    let least = settings.millis("linger.ms") + settings.millis("request.timeout.ms");
+    let least = linger(settings) + settings.millis("request.timeout.ms");
+    let least = least.min(Duration::from_millis(i32::MAX as u64));
     if given >= least {
         Ok(given)
     } else if settings.is_set(NAME) {
@@ -277,8 +346,8 @@ fn kafkajs_longest_send(settings: &Settings) -> Duration {
     attempt.saturating_mul(retries(settings).saturating_add(1))
 }
 
-/// Returns librdkafka's `message.timeout.ms`. The default is capped at the transaction timeout
-/// (`rd_kafka_topic_conf_finalize`).
+/// Returns librdkafka's `message.timeout.ms`. 0 means no limit, and the default of a transactional producer is its
+/// transaction timeout (`rd_kafka_topic_conf_finalize`).
 fn librdkafka_delivery_timeout(
     settings: &Settings,
     given: Duration,
@@ -286,20 +355,24 @@ fn librdkafka_delivery_timeout(
     const NAME: &str = "delivery.timeout.ms";
     let transaction = settings.millis("transaction.timeout.ms");
     let is_transactional = !settings.text(TRANSACTIONAL_ID).is_empty();
+    let given = if is_transactional && !settings.is_set(NAME) { transaction } else { given };
+    if given.is_zero() {
+        return Ok(Duration::MAX);
+    }
     if is_transactional && given > transaction {
-        if !settings.is_set(NAME) {
-            return Ok(transaction);
-        }
         return conflict(
             &[NAME, "transaction.timeout.ms"],
             "librdkafka requires message.timeout.ms to be at most transaction.timeout.ms",
         );
     }
-    if settings.is_set("linger.ms") && given <= settings.millis("linger.ms") {
-        return conflict(
-            &[NAME, "linger.ms"],
-            "librdkafka requires message.timeout.ms to be above linger.ms",
-        );
+    if settings.is_set("linger.ms") && given <= linger(settings) {
+        let names = vec![NAME, "linger.ms"];
+        let reason = "librdkafka requires message.timeout.ms to be above linger.ms".to_owned();
+        // If no topic property is set, it creates the producer and notices only when that uses a topic.
+        return Err(vec![match settings.is_set(NAME) {
+            true => ConfigError::Conflict { names, reason },
+            false => ConfigError::NotModelled { names, reason },
+        }]);
     }
     Ok(given)
 }
@@ -310,8 +383,15 @@ mod tests {
     use crate::Side;
 
     fn config(pairs: &[(&str, &str)]) -> Result<ProducerConfig, Vec<ConfigError>> {
-        let settings = Settings::from_pairs(Side::Producer, pairs.iter().copied()).unwrap();
-        ProducerConfig::from_settings(&settings)
+        of(ClientLibrary::Java, pairs)
+    }
+
+    fn of(
+        library: ClientLibrary,
+        pairs: &[(&str, &str)],
+    ) -> Result<ProducerConfig, Vec<ConfigError>> {
+        let settings = Settings::of_library(Side::Producer, library);
+        ProducerConfig::from_settings(&settings.with(pairs.iter().copied()).unwrap())
     }
 
     #[test]
@@ -327,11 +407,7 @@ mod tests {
 
     #[test]
     fn librdkafka_is_idempotent_only_on_request_and_then_has_five_requests_in_flight() {
-        let config = |pairs: &[(&str, &str)]| {
-            let settings = Settings::from_pairs(Side::Producer, pairs.iter().copied()).unwrap();
-            ProducerConfig::from_settings(&settings.with_library(ClientLibrary::Librdkafka))
-                .unwrap()
-        };
+        let config = |pairs: &[(&str, &str)]| of(ClientLibrary::Librdkafka, pairs).unwrap();
         let (plain, asked) = (config(&[]), config(&[("enable.idempotence", "true")]));
         assert_eq!((plain.enable_idempotence, plain.max_in_flight), (false, 1_000_000));
         assert_eq!((asked.enable_idempotence, asked.max_in_flight), (true, 5));
@@ -353,18 +429,13 @@ mod tests {
         for conflict in [("enable.idempotence", "false"), ("acks", "1")] {
             assert_eq!(config(&[id, conflict]).unwrap_err()[0].to_string(), rejected);
         }
-        let settings = Settings::from_pairs(Side::Producer, [id]).unwrap();
-        let librdkafka = settings.with_library(ClientLibrary::Librdkafka);
-        let config = ProducerConfig::from_settings(&librdkafka).unwrap();
+        let config = of(ClientLibrary::Librdkafka, &[id]).unwrap();
         assert_eq!((config.enable_idempotence, config.max_in_flight), (true, 5));
     }
 
     #[test]
     fn kafkajs_fails_after_five_retries_unless_it_is_idempotent() {
-        let config = |pairs: &[(&str, &str)]| {
-            let settings = Settings::from_pairs(Side::Producer, pairs.iter().copied()).unwrap();
-            ProducerConfig::from_settings(&settings.with_library(ClientLibrary::Kafkajs)).unwrap()
-        };
+        let config = |pairs: &[(&str, &str)]| of(ClientLibrary::Kafkajs, pairs).unwrap();
         let (plain, asked) = (config(&[]), config(&[("enable.idempotence", "true")]));
         assert_eq!((plain.enable_idempotence, plain.retries), (false, 5));
         assert_eq!(plain.delivery_timeout, Duration::from_secs(6 * (30 + 30)));
@@ -374,9 +445,7 @@ mod tests {
     #[test]
     fn only_java_rejects_a_delivery_timeout_below_one_attempt() {
         assert!(config(&[("delivery.timeout.ms", "1000")]).is_err());
-        let settings = Settings::from_pairs(Side::Producer, [("delivery.timeout.ms", "1000")]);
-        let librdkafka = settings.unwrap().with_library(ClientLibrary::Librdkafka);
-        assert!(ProducerConfig::from_settings(&librdkafka).is_ok());
+        assert!(of(ClientLibrary::Librdkafka, &[("delivery.timeout.ms", "1000")]).is_ok());
         assert!(config(&[("request.timeout.ms", "200000")]).is_ok());
     }
 }

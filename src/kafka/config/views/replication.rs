@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::settings::{ConfigError, Settings};
+use super::super::{error::ConfigError, settings::Settings};
 
 /// How a follower fetches from its leader, and the other settings of replication.
 #[derive(Clone, PartialEq, Eq, Debug)]

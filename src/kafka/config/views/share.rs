@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use retrial_types::SortedMap;
 
-use super::{super::settings::Settings, consumer::IsolationLevel};
+use super::{
+    super::{settings::Settings, values::by_duration},
+    consumer::IsolationLevel,
+};
 
 const RESET: &str = "share.auto.offset.reset";
 /// The group settings that the broker limits, without their `share.` prefix.
@@ -126,7 +129,7 @@ impl ShareConfig {
                 return Err((name, message));
             }
         }
-        let reset = own.text(RESET).trim();
+        let reset = own.text(RESET);
         if ShareReset::parse(reset).is_some() {
             return Ok(());
         }
@@ -172,54 +175,16 @@ impl ShareReset {
         match text {
             "earliest" => Some(ShareReset::Earliest),
             "latest" => Some(ShareReset::Latest),
-            _ => duration(text.strip_prefix("by_duration:")?).map(ShareReset::ByDuration),
+            _ => by_duration(text).map(ShareReset::ByDuration),
         }
     }
-}
-
-/// Parses an ISO 8601 duration such as `P2DT3H4M5.6S`, as Java's `Duration.parse` does.
-fn duration(text: &str) -> Option<Duration> {
-    let text = text.to_ascii_uppercase();
-    let text = text.strip_prefix('P').filter(|rest| !rest.is_empty() && !rest.ends_with('T'))?;
-    let (days, time) = text.split_once('T').unwrap_or((text, ""));
-    let parts: [(&str, &[(char, f64)]); 2] =
-        [(days, &[('D', 86_400.0)]), (time, &[('H', 3_600.0), ('M', 60.0), ('S', 1.0)])];
-    let mut seconds = 0.0;
-    for (mut rest, units) in parts {
-        for (unit, length) in units {
-            let Some((number, after)) = rest.split_once(*unit) else { continue };
-            if !number.chars().all(|it| it.is_ascii_digit() || (it == '.' && *unit == 'S')) {
-                return None;
-            }
-            seconds += number.parse::<f64>().ok()? * length;
-            rest = after;
-        }
-        if !rest.is_empty() {
-            return None;
-        }
-    }
-    Duration::try_from_secs_f64(seconds).ok()
 }
 
 impl ShareConsumerConfig {
     pub(super) fn of(settings: &Settings) -> Self {
         ShareConsumerConfig {
-            is_explicit: settings.text("share.acknowledgement.mode").trim() == "explicit",
-            limits_records: settings.text("share.acquire.mode").trim() == "record_limit",
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_are_read_as_java_reads_them() {
-        assert_eq!(duration("P1DT1H1M1.5S"), Some(Duration::from_millis(90_061_500)));
-        assert_eq!(duration("pt5m"), Some(Duration::from_secs(300)));
-        for bad in ["", "P", "PT", "P1H", "PT1S1M", "PT-1S", "PT1.5M", "1D"] {
-            assert_eq!(duration(bad), None, "{bad}");
+            is_explicit: settings.text("share.acknowledgement.mode") == "explicit",
+            limits_records: settings.text("share.acquire.mode") == "record_limit",
         }
     }
 }

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use super::super::settings::{ConfigError, Settings, conflict};
+use super::super::{
+    error::{ConfigError, conflict},
+    settings::Settings,
+};
 
 /// The minimum `segment.bytes` in Kafka 4 (KIP-1030).
 pub const MIN_SEGMENT_BYTES: i64 = 1 << 20;

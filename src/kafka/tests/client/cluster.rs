@@ -60,8 +60,8 @@ fn consumer(env: &Env) -> Consumer {
 
 fn member(env: &Env, library: ClientLibrary, name: &str) -> Consumer {
     let pairs = [("group.id", "g"), ("auto.offset.reset", "earliest")];
-    let settings = Settings::from_pairs(Side::Consumer, pairs).unwrap();
-    let config = ConsumerConfig::from_settings(&settings.with_library(library)).unwrap();
+    let settings = Settings::of_library(Side::Consumer, library).with(pairs).unwrap();
+    let config = ConsumerConfig::from_settings(&settings).unwrap();
     Consumer::new(&child(env, name), &bootstrap(), config, None).unwrap()
 }
 

@@ -89,8 +89,8 @@ impl Fixture {
         name: &str,
         settings: &[(&str, &str)],
     ) -> (Consumer, Arc<Observed>) {
-        let settings = Settings::from_pairs(Side::Consumer, settings.iter().copied()).unwrap();
-        let config = ConsumerConfig::from_settings(&settings.with_library(library)).unwrap();
+        let settings = Settings::of_library(Side::Consumer, library).with(settings.iter().copied());
+        let config = ConsumerConfig::from_settings(&settings.unwrap()).unwrap();
         let observed = Arc::new(Observed::default());
         let env = self.env_of(name);
         let consumer = Consumer::new(&env, &self.bootstrap(), config, Some(observed.clone()));

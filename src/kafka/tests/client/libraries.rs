@@ -41,11 +41,39 @@ fn librdkafka_commits_what_its_program_stored_if_configured() {
 }
 
 #[test]
+fn librdkafka_with_an_interval_of_0_commits_only_when_it_closes() {
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..3).await;
+        let settings = [("auto.commit.interval.ms", "0")];
+        let mut consumer = joined(&fixture, ClientLibrary::Librdkafka, &settings).await;
+        assert_eq!(read(&mut consumer, 3).await, numbers(0..3));
+        fixture.sleep(20_000).await;
+        assert_eq!(fixture.broker.committed(0), None);
+        consumer.close(ms(30_000)).await;
+        assert_eq!(fixture.broker.committed(0), Some(3));
+    });
+}
+
+#[test]
+fn java_waits_at_most_one_request_timeout_when_it_closes() {
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..1).await;
+        let settings = [("request.timeout.ms", "2000")];
+        let mut consumer = joined(&fixture, ClientLibrary::Java, &settings).await;
+        assert_eq!(read(&mut consumer, 1).await, numbers(0..1));
+        fixture.world.kill("b1");
+        let before = fixture.env.clock.now();
+        consumer.close(ms(30_000)).await;
+        assert_eq!((fixture.env.clock.now() - before).as_secs(), 2);
+    });
+}
+
+#[test]
 fn librdkafka_rejects_a_record_at_once_if_its_queue_is_full() {
     with_broker(1, Script::default(), |fixture| async move {
         let pairs = [("queue.buffering.max.messages", "2")];
-        let settings = Settings::from_pairs(Side::Producer, pairs).unwrap();
-        let settings = settings.with_library(ClientLibrary::Librdkafka);
+        let settings =
+            Settings::of_library(Side::Producer, ClientLibrary::Librdkafka).with(pairs).unwrap();
         let config = ProducerConfig::from_settings(&settings).unwrap();
         let producer = Producer::new(&fixture.env, &fixture.bootstrap(), config, None);
         let first = producer.send(record("0")).await.unwrap();
@@ -103,7 +131,7 @@ fn kafkajs_sends_heartbeats_only_while_its_program_calls_it() {
 
 /// Sends a record. Returns the number of records in each partition, and the partition of the acknowledgement.
 async fn retried_by_kafkajs(fixture: &Fixture, record: ProducerRecord) -> (Vec<usize>, i32) {
-    let settings = Settings::new(Side::Producer).with_library(ClientLibrary::Kafkajs);
+    let settings = Settings::of_library(Side::Producer, ClientLibrary::Kafkajs);
     let config = ProducerConfig::from_settings(&settings).unwrap();
     let producer = Producer::new(&fixture.env, &fixture.bootstrap(), config, None);
     let reported = producer.send(record).await.unwrap().await.unwrap().partition;

@@ -43,13 +43,12 @@ pub fn keys_and_partitions(
     partitions: i32,
 ) -> Option<Vec<(Vec<u8>, i32)>> {
     let producer = plan.producers.get(name)?;
+    let config = producer.client_config(name).ok()?;
     let generator =
         Generator::new(name, producer, &mut retrial_schemas::Schemas::new(plan).ok()?).ok()?;
     let all = (0..records).map(|number| {
         let key = generator.generate(number, i64::from(u32::MAX) << 8).ok()?.key;
-        let hashed = key
-            .as_ref()
-            .and_then(|it| retrial_client::partition_for_key(producer.client, it, partitions));
+        let hashed = retrial_client::partition_for_key(&config, key.as_deref(), partitions);
         Some((
             key.unwrap_or_default(),
             producer.partition.or(hashed).unwrap_or(number as i32 % partitions),

@@ -93,7 +93,10 @@ fn settings_may_have_the_names_of_their_library() {
     assert_eq!(billing.config["session.timeout.ms"], "9000");
     assert_eq!(billing.app.on_error, OnError::Retry, "kafkajs tries again by itself");
     assert_eq!(audit.config["auto.offset.reset"], "earliest");
-    assert_eq!(audit.settings_of("audit/1")["metadata.max.age.ms"], "1000");
+    assert_eq!(
+        audit.client_config("audit", "audit/1").unwrap().common.metadata_max_age.as_millis(),
+        1000
+    );
 }
 
 #[test]

@@ -11,6 +11,7 @@ mod names;
 mod programs;
 mod record_bytes;
 mod roundtrip;
+mod settings;
 mod user_files;
 
 use crate::{Problems, Scenario};

@@ -256,6 +256,12 @@ impl Clients<'_> {
                 check_template(&TextTemplate(text.to_owned()), entry.place(), found);
             }
         }
+        // Java checks the letters of the id that a member gets, which has no placeholders.
+        const INSTANCE: &str = "group.instance.id";
+        if given.settings.is_set(INSTANCE) {
+            let id = TextTemplate(given.settings.text(INSTANCE).to_owned()).render(1);
+            given.settings.set(INSTANCE, &id).expect("a rendered id is not empty");
+        }
         given.reserve("client.id", group, CLIENT_ID, found);
         given.reserve("group.id", group, "it is always the name of the group's table", found);
         given

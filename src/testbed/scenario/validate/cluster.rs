@@ -97,7 +97,7 @@ pub(super) fn topics(
 ) {
     for (name, topic) in &plan.topics {
         let at = at.inner(name);
-        if !legal(name) {
+        if !retrial_config::is_topic_name(name) {
             let message = format!("`{name}` is not a valid topic name");
             found
                 .add(at.header, message)
@@ -114,14 +114,6 @@ pub(super) fn topics(
             given.view(|settings| broker.topic_defaults.with_overrides(settings), found);
         }
     }
-}
-
-/// True if Kafka's `Topic.validate` accepts the name.
-fn legal(name: &str) -> bool {
-    (1..=249).contains(&name.len())
-        && name != "."
-        && name != ".."
-        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
 }
 
 fn factor(topic: &TopicPlan, brokers: u32, at: Cursor<'_>, found: &mut Findings) {

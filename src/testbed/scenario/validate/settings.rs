@@ -1,18 +1,17 @@
 //! Checks `config` tables: each setting must be known, modelled and in range, and their combination must be valid.
 
-use retrial_config::{ConfigError, Settings, Side, Support, find, rows};
+use retrial_config::{ConfigError, Setting, Settings, Side};
 use retrial_plan::ClientLibrary;
 use retrial_types::SortedMap;
 
 use super::cursor::Cursor;
 use crate::glossary::did_you_mean;
 use crate::problem::{Findings, Place};
-use crate::tree::{Entry, Node, Value};
+use crate::tree::{Entry, Value, text_of};
 
 const SIDES: [Side; 4] = [Side::Broker, Side::Topic, Side::Producer, Side::Consumer];
 
-/// Names the exception that a Kafka user would see for the same error.
-const REJECTED: &str = "Kafka rejects this with ConfigException";
+const NOT_MODELLED: &str = "not modelled";
 
 /// A validated `config` table.
 pub(crate) struct CheckedSettings {
@@ -27,7 +26,7 @@ pub(crate) struct CheckedSettings {
 const PERIODS: [&str; 3] =
     ["heartbeat.interval.ms", "broker.heartbeat.interval.ms", "broker.session.timeout.ms"];
 
-/// Reads a client's `config` table with the defaults of its library. Settings in `ignored` may be unmodelled.
+/// Reads a client's `config` table as its library does. Settings in `ignored` may be unmodelled.
 pub(super) fn of_client(
     at: Cursor<'_>,
     side: Side,
@@ -35,27 +34,26 @@ pub(super) fn of_client(
     ignored: &[String],
     found: &mut Findings,
 ) -> CheckedSettings {
-    let given = given(at, side, ignored, found);
-    CheckedSettings { settings: given.settings.with_library(library), ..given }
+    let mut given = CheckedSettings {
+        settings: Settings::of_library(side, library),
+        places: SortedMap::new(),
+        header: at.header,
+        is_valid: true,
+    };
+    for entry in &at.table.entries {
+        given.is_valid &= given.insert_checked(entry, ignored, found);
+    }
+    given
 }
 
-/// Reads a `config` table for one side. Settings in `ignored` may be unmodelled.
+/// Reads a `config` table as Kafka does. Settings in `ignored` may be unmodelled.
 pub(super) fn given(
     at: Cursor<'_>,
     side: Side,
     ignored: &[String],
     found: &mut Findings,
 ) -> CheckedSettings {
-    let mut given = CheckedSettings {
-        settings: Settings::new(side),
-        places: SortedMap::new(),
-        header: at.header,
-        is_valid: true,
-    };
-    for entry in &at.table.entries {
-        given.is_valid &= given.insert_checked(entry, side, ignored, found);
-    }
-    given
+    of_client(at, side, ClientLibrary::Java, ignored, found)
 }
 
 impl CheckedSettings {
@@ -76,40 +74,64 @@ impl CheckedSettings {
     }
 
     /// Stores a valid setting, or reports an invalid one and returns false.
-    fn insert_checked(
-        &mut self,
-        entry: &Entry,
-        side: Side,
-        ignored: &[String],
-        found: &mut Findings,
-    ) -> bool {
+    fn insert_checked(&mut self, entry: &Entry, ignored: &[String], found: &mut Findings) -> bool {
         let name = entry.key.as_str();
-        if let Some(first) = self.places.insert(name.to_owned(), entry.place()) {
-            found.add(entry.place(), format!("`{name}` is set twice")).also(first, "first here");
+        let (library, side) = (self.settings.library(), self.settings.side());
+        let setting = Setting::find(library, side, name);
+        let row = setting.as_ref().ok().and_then(Setting::row);
+        let kafka_name = row.map_or(name, |row| row.name);
+        if let Some(first) = self.places.insert(kafka_name.to_owned(), entry.place()) {
+            let message = format!("`{kafka_name}` is set twice");
+            found.add(entry.place(), message).also(first, "first here");
             return false;
         }
-        let Some(row) = find(side, name) else {
-            unknown(side, name, entry.key_place, found);
-            return false;
+        let setting = match setting {
+            Ok(setting) => setting,
+            Err(error) => {
+                unknown(library, side, entry, &error, found);
+                return false;
+            }
         };
-        if row.support != Support::Modelled && !ignored.iter().any(|ignored| ignored == name) {
-            let message = format!("`{name}` is a Kafka setting that has no effect in a trial");
+        if !setting.is_modelled() && !ignored.iter().any(|ignored| ignored == name) {
+            let owner = if row.is_some() { "Kafka" } else { library.name() };
+            let message = format!("`{name}` is a {owner} setting that has no effect in a trial");
             let help =
                 format!("remove it, or write `ignored = [\"{name}\"]` at the top of the file");
-            found.add(entry.key_place, message).label("not modelled").help(help);
+            found.add(entry.key_place, message).label(NOT_MODELLED).help(help);
             return false;
         }
         // `read` reports values of the wrong type.
         let Some(text) = text_of(&entry.node) else { return true };
-        if PERIODS.contains(&row.name) && text.trim().parse() == Ok(0_i64) {
+        if PERIODS.contains(&kafka_name) && text.trim().parse() == Ok(0_i64) {
             let message = format!("`{name}` cannot be 0 in a trial: expected at least 1");
             let help = "a timer with this period would fire forever, and virtual time would stall";
             found.add(entry.node.place, message).help(help);
             return false;
         }
         let Err(error) = self.settings.set(name, &text) else { return true };
-        found.add(entry.node.place, error.to_string()).label(REJECTED);
+        found.add(entry.node.place, error.to_string()).label(self.label(&error));
         false
+    }
+
+    /// Says who rejects a value. Only the rules of Kafka and of librdkafka are known in full.
+    fn label(&self, error: &ConfigError) -> &'static str {
+        match (error, self.settings.library()) {
+            (ConfigError::Invalid { .. }, ClientLibrary::Java) => {
+                "Kafka rejects this with ConfigException"
+            }
+            (ConfigError::Conflict { .. }, ClientLibrary::Java) => "Kafka rejects this",
+            (ConfigError::Invalid { name, .. }, ClientLibrary::Librdkafka)
+                if !Setting::find(ClientLibrary::Librdkafka, self.settings.side(), name)
+                    .is_ok_and(|it| it.is_of_librdkafka()) =>
+            {
+                NOT_MODELLED
+            }
+            (
+                ConfigError::Invalid { .. } | ConfigError::Conflict { .. },
+                ClientLibrary::Librdkafka,
+            ) => "librdkafka rejects this",
+            _ => NOT_MODELLED,
+        }
     }
 
     /// Sets a value that Retrial controls. If the file sets it too, reports that with the reason `why`.
@@ -157,14 +179,15 @@ impl CheckedSettings {
     }
 
     fn report_rejection(&self, error: &ConfigError, found: &mut Findings) {
-        let (names, label) = match error {
-            ConfigError::Conflict { names, .. } => (names.as_slice(), REJECTED),
-            ConfigError::NotModelled { names, .. } => (names.as_slice(), "not modelled"),
-            ConfigError::Unknown { .. } | ConfigError::Invalid { .. } => (&[][..], REJECTED),
+        let names = match error {
+            ConfigError::Conflict { names, .. } | ConfigError::NotModelled { names, .. } => {
+                &names[..]
+            }
+            _ => &[],
         };
         let mut places = names.iter().filter_map(|name| self.place_of(name));
         let place = places.next().unwrap_or(self.header);
-        let problem = found.add(place, error.to_string()).label(label);
+        let problem = found.add(place, error.to_string()).label(self.label(error));
         for place in places {
             problem.also(place, "and this");
         }
@@ -174,46 +197,43 @@ impl CheckedSettings {
     }
 }
 
-/// Converts a value to a string, as it would be written in a properties file.
-fn text_of(node: &Node) -> Option<String> {
-    match &node.value {
-        Value::Text(text) => Some(text.clone()),
-        Value::Integer(number) => Some(number.to_string()),
-        Value::Float(number) => Some(number.to_string()),
-        Value::Boolean(value) => Some(value.to_string()),
-        Value::List(parts) => {
-            let parts: Option<Vec<_>> = parts.iter().map(text_of).collect();
-            Some(parts?.join(","))
-        }
-        Value::Table(_) | Value::Other(_) => None,
-    }
-}
-
-/// Reports a setting that does not exist on this side.
-fn unknown(side: Side, name: &str, place: Place, found: &mut Findings) {
+/// Reports a name that this library does not take on this side.
+fn unknown(
+    library: ClientLibrary,
+    side: Side,
+    entry: &Entry,
+    error: &ConfigError,
+    found: &mut Findings,
+) {
+    let (name, place) = (entry.key.as_str(), entry.key_place);
     // Kafka has dozens of security settings, so they share one message.
     if name.starts_with("ssl.") || name.starts_with("sasl.") {
         let message = format!("`{name}` has no effect: only real programs use TLS and SASL");
         let help = "remove it. `[security]` enables both for real programs";
-        found.add(place, message).label("not modelled").help(help);
+        found.add(place, message).label(NOT_MODELLED).help(help);
         return;
     }
-    let of_library = ClientLibrary::ALL.into_iter().find_map(|library| {
-        let own = library.aliases(side).iter().find(|own| own.name == name)?;
-        Some((library.name(), own.kafka_name))
-    });
-    if let Some((library, kafkas)) = of_library {
-        let message = format!("`{name}` is specific to {library}");
-        let help = format!("write `{kafkas}`, or client = \"{library}\"");
-        found.add(place, message).label("unknown setting").help(help);
+    if let ConfigError::OtherSide { .. } = error {
+        found.add(place, error.to_string()).label("no effect").help("remove it");
         return;
     }
-    let near = did_you_mean(name, rows(side).iter().map(|row| row.name));
-    let elsewhere = SIDES.into_iter().find(|other| find(*other, name).is_some());
+    if let ConfigError::Foreign { library: owner, .. } = error {
+        let setting = Setting::find(*owner, side, name).ok().filter(Setting::is_modelled);
+        let client = format!("client = \"{}\"", owner.name());
+        let help = match setting.and_then(|it| it.row()) {
+            Some(row) if row.name != name => format!("write `{}`, or {client}", row.name),
+            Some(_) => format!("remove it, or write {client}"),
+            None => "remove it".to_owned(),
+        };
+        found.add(place, error.to_string()).label("unknown setting").help(help);
+        return;
+    }
+    let near = did_you_mean(name, Setting::names(library, side));
+    let is_kafkas = |other: &Side| Setting::find(ClientLibrary::Java, *other, name).is_ok();
+    let elsewhere = SIDES.into_iter().find(is_kafkas);
     let elsewhere = elsewhere
         .map(|other| format!("`{name}` is a Kafka {other} setting; this is a {side} table"));
-    let message = format!("Kafka has no {side} setting `{name}`");
-    found.add(place, message).label("unknown setting").help = match (elsewhere, near) {
+    found.add(place, error.to_string()).label("unknown setting").help = match (elsewhere, near) {
         (Some(elsewhere), Some(near)) => Some(format!("{elsewhere}; {near}")),
         (elsewhere, near) => elsewhere.or(near),
     };
@@ -221,15 +241,19 @@ fn unknown(side: Side, name: &str, place: Place, found: &mut Findings) {
 
 /// Validates the top-level `ignored` list and returns its names.
 pub(super) fn ignored(top: Cursor<'_>, found: &mut Findings) -> Vec<String> {
+    let tables =
+        || ClientLibrary::ALL.into_iter().flat_map(|library| SIDES.map(|side| (library, side)));
     let mut names = Vec::new();
     for node in top.table.list("ignored") {
         let Value::Text(name) = &node.value else { continue };
-        let of_sides: Vec<_> = SIDES.into_iter().filter_map(|side| find(side, name)).collect();
+        let of_sides: Vec<_> = tables()
+            .filter_map(|(library, side)| Setting::find(library, side, name).ok())
+            .collect();
         if of_sides.is_empty() {
-            let all = SIDES.into_iter().flat_map(rows).map(|row| row.name);
+            let all = tables().flat_map(|(library, side)| Setting::names(library, side));
             let problem = found.add(node.place, format!("Kafka has no setting `{name}`"));
             problem.help = did_you_mean(name, all);
-        } else if of_sides.iter().all(|row| row.support == Support::Modelled) {
+        } else if of_sides.iter().all(Setting::is_modelled) {
             found.add(node.place, format!("`{name}` is modelled, so it cannot be ignored"));
         } else {
             names.push(name.to_owned());

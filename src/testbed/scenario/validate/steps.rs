@@ -299,7 +299,9 @@ impl Steps<'_> {
             let message = format!("`{key}` has no effect: `{member}` is simulated");
             found.add(at.entry(key), message).help("change its settings with `config`");
         }
-        let given = settings::given(at.inner("config"), Side::Consumer, &self.plan.ignored, found);
+        let ignored = &self.plan.ignored;
+        let given =
+            settings::of_client(at.inner("config"), Side::Consumer, group.client, ignored, found);
         given.view(|_| group.deployed_config(name, member, config), found);
     }
 

@@ -187,6 +187,27 @@ pub(super) const SECTIONS: &[Section] = &[
             "share.session.timeout.ms=10000",
         ],
     },
+    Section {
+        side: Side::Producer,
+        applies: |plan, name| is_librdkafka(plan, name) && !is_claimed(plan, Guarantee::KeyOrder),
+        rows: &[
+            "partitioner=random|consistent|murmur2|fnv1a_random",
+            "sticky.partitioning.linger.ms=0|200",
+        ],
+    },
+    Section {
+        side: Side::Consumer,
+        applies: is_librdkafka,
+        rows: &[
+            "fetch.max.bytes=1000 message.max.bytes=1000",
+            "topic.metadata.refresh.interval.ms=1000|5000",
+        ],
+    },
+    Section {
+        side: Side::Producer,
+        applies: is_librdkafka,
+        rows: &["topic.metadata.refresh.interval.ms=1000|5000"],
+    },
 ];
 
 const QUORUM: &[&str] = &[
@@ -323,6 +344,12 @@ const PRODUCERS: &[&str] = &[
 
 const FETCHES: &[&str] =
     &["fetch.max.bytes=1|500", "fetch.max.wait.ms=200|2000", "request.timeout.ms=8000"];
+
+/// True if the producer or group of this name is simulated as librdkafka.
+fn is_librdkafka(plan: &Plan, name: &str) -> bool {
+    let producer = plan.producers.get(name).map(|producer| producer.client);
+    producer.or_else(|| Some(plan.groups.get(name)?.client)) == Some(ClientLibrary::Librdkafka)
+}
 
 fn has_step(plan: &Plan, is_wanted: fn(&Action) -> bool) -> bool {
     plan.steps.iter().any(|step| is_wanted(&step.action))

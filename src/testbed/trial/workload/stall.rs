@@ -31,7 +31,21 @@ impl StallTimeout {
             rebalance.max(member.common.metadata_max_age)
         });
         let producers = plan.producers.iter().filter_map(|(name, it)| it.client_config(name).ok());
-        let sends = producers.map(|producer| producer.delivery_timeout.max(producer.max_block));
+        let sends = producers.map(|producer| {
+            let common = &producer.common;
+            let send = match producer.delivery_timeout {
+                // A record that never expires is stuck if a whole attempt with new metadata does not deliver it.
+                Duration::MAX => {
+                    common.metadata_max_age
+                        + common.reconnect_backoff_max
+                        + common.connection_setup_timeout
+                        + producer.linger
+                        + common.request_timeout
+                }
+                timeout => timeout,
+            };
+            send.max(producer.max_block)
+        });
         let waits = groups.chain(sends).chain([remainder::transaction_wait(plan)]);
         StallTimeout {
             scheduled: Instant::default() + plan.schedule_end(),

@@ -9,9 +9,9 @@ settings! {
         "Minimum time between two assignments of a consumer group (KIP-848).";
     other "group.consumer.assignor.offload.enable": BOOLEAN => "true",
         "Whether the assignments of consumer groups are computed on a background thread.";
-    modelled "group.consumer.assignors": LIST => "uniform,range",
+    modelled "group.consumer.assignors": LIST, NotEmpty => "uniform,range",
         "The server-side assignors for consumer groups (KIP-848); the first is the default.";
-    modelled "group.consumer.heartbeat.interval.ms": int(0) => "5000",
+    modelled "group.consumer.heartbeat.interval.ms": int(1) => "5000",
         "Default heartbeat interval of consumer groups (KIP-848).";
     served "group.consumer.max.assignment.interval.ms": int(0) => "15000",
         "Maximum allowed value of the group setting `consumer.assignment.interval.ms`.";
@@ -19,9 +19,9 @@ settings! {
         "Maximum allowed value of the group setting `consumer.heartbeat.interval.ms`.";
     served "group.consumer.max.session.timeout.ms": int(1) => "60000",
         "Maximum allowed value of the group setting `consumer.session.timeout.ms`.";
-    modelled "group.consumer.max.size": int(0) => "2147483647",
+    modelled "group.consumer.max.size": int(1) => "2147483647",
         "Maximum number of members in a consumer group (KIP-848).";
-    modelled "group.consumer.migration.policy": one_of(&["disabled", "downgrade", "upgrade", "bidirectional"]) => "bidirectional",
+    modelled "group.consumer.migration.policy": one_of(&["disabled", "downgrade", "upgrade", "bidirectional"]), AnyCase => "bidirectional",
         "In which directions a non-empty group may convert between the classic and the consumer protocol.";
     served "group.consumer.min.assignment.interval.ms": int(0) => "0",
         "Minimum allowed value of the group setting `consumer.assignment.interval.ms`.";
@@ -31,7 +31,7 @@ settings! {
         "Minimum allowed value of the group setting `consumer.session.timeout.ms`.";
     modelled "group.consumer.regex.refresh.interval.ms": int(10000) => "600000",
         "How often regular expression subscriptions are resolved again.";
-    modelled "group.consumer.session.timeout.ms": int(0) => "45000",
+    modelled "group.consumer.session.timeout.ms": int(1) => "45000",
         "Default session timeout of consumer groups (KIP-848).";
     other "group.coordinator.append.linger.ms": int(-1) => "-1",
         "How long a coordinator accumulates records before it writes them; -1 means until it is idle.";
@@ -43,13 +43,13 @@ settings! {
         "The enabled group protocols. Retrial always serves the classic and the consumer protocol.";
     other "group.coordinator.threads": int(1) => "4",
         "Threads of the group coordinators.";
-    modelled "group.initial.rebalance.delay.ms": int(0) => "3000",
+    modelled "group.initial.rebalance.delay.ms": int(0), Wider(ANY_INT) => "3000",
         "How long an empty group waits for more members before its first rebalance.";
-    modelled "group.max.session.timeout.ms": int(0) => "1800000",
+    modelled "group.max.session.timeout.ms": int(0), Wider(ANY_INT) => "1800000",
         "Maximum session timeout that a classic member may request.";
     modelled "group.max.size": int(1) => "2147483647",
         "Maximum number of members in a classic group.";
-    modelled "group.min.session.timeout.ms": int(0) => "6000",
+    modelled "group.min.session.timeout.ms": int(0), Wider(ANY_INT) => "6000",
         "Minimum session timeout that a classic member may request.";
     modelled "group.share.assignment.interval.ms": int(0) => "1000",
         "Default minimum time between two assignments of a share group.";

@@ -1,6 +1,8 @@
 //! Settings `log.*` of `server.properties`: defaults of topics, and the intervals of periodic tasks on logs.
 
-use super::super::{BOOLEAN, DOUBLE, LIST, TEXT, double, int, list_of, long, one_of};
+use super::super::{
+    ANY_INT, ANY_LONG, BOOLEAN, DOUBLE, LIST, TEXT, double, int, list_of, long, one_of,
+};
 
 settings! {
     modelled "log.cleaner.backoff.ms": long(0) => "15000",
@@ -33,11 +35,11 @@ settings! {
         "The log directories; overrides `log.dir`.";
     modelled "log.flush.interval.messages": long(1) => "9223372036854775807",
         "Default for the topic setting `flush.messages`.";
-    modelled "log.flush.interval.ms": long(0) => "",
+    modelled "log.flush.interval.ms": long(0), Wider(ANY_LONG) => "",
         "Default for the topic setting `flush.ms`. Falls back to `log.flush.scheduler.interval.ms`.";
     modelled "log.flush.offset.checkpoint.interval.ms": int(0) => "60000",
         "How often recovery points are checkpointed, which limits how much log is validated after a crash.";
-    modelled "log.flush.scheduler.interval.ms": long(0) => "9223372036854775807",
+    modelled "log.flush.scheduler.interval.ms": long(0), Wider(ANY_LONG) => "9223372036854775807",
         "How often the broker checks for logs whose `flush.ms` has elapsed. By default it checks only once, 30 s after startup.";
     modelled "log.flush.start.offset.checkpoint.interval.ms": int(0) => "60000",
         "How often log start offsets are checkpointed.";
@@ -59,23 +61,23 @@ settings! {
         "Default for the topic setting `message.timestamp.type`.";
     other "log.preallocate": BOOLEAN => "false",
         "Default for the topic setting `preallocate`.";
-    modelled "log.retention.bytes": long(-1) => "-1",
+    modelled "log.retention.bytes": long(-1), Wider(ANY_LONG) => "-1",
         "Default for the topic setting `retention.bytes`.";
     modelled "log.retention.check.interval.ms": long(1) => "300000",
         "How often retention is applied.";
-    modelled "log.retention.hours": int(-1) => "168",
+    modelled "log.retention.hours": int(-1), Wider(ANY_INT) => "168",
         "Default for the topic setting `retention.ms`, in hours.";
-    modelled "log.retention.minutes": int(-1) => "",
+    modelled "log.retention.minutes": int(-1), Wider(ANY_INT) => "",
         "Default for the topic setting `retention.ms`, in minutes. Overrides `log.retention.hours`.";
-    modelled "log.retention.ms": long(-1) => "",
+    modelled "log.retention.ms": long(-1), Wider(ANY_LONG) => "",
         "Default for the topic setting `retention.ms`. Overrides `log.retention.minutes`.";
     modelled "log.roll.hours": int(1) => "168",
         "Default for the topic setting `segment.ms`, in hours.";
     other "log.roll.jitter.hours": int(0) => "0",
         "Default for the topic setting `segment.jitter.ms`, in hours.";
-    other "log.roll.jitter.ms": long(0) => "",
+    other "log.roll.jitter.ms": ANY_LONG => "",
         "Default for the topic setting `segment.jitter.ms`. Overrides `log.roll.jitter.hours`.";
-    modelled "log.roll.ms": long(1) => "",
+    modelled "log.roll.ms": long(1), Wider(ANY_LONG) => "",
         "Default for the topic setting `segment.ms`. Overrides `log.roll.hours`.";
     modelled "log.segment.bytes": int(14) => "1073741824",
         "Default for the topic setting `segment.bytes`, with the same minimum.";

@@ -1,11 +1,13 @@
 //! Authentication and authorization settings. They take effect only in `retrial serve`; clients in a trial are trusted.
 
-use super::super::{ANY_LONG, BOOLEAN, CLASS, LIST, PASSWORD, TEXT, int, list_of, long, one_of};
+use super::super::{
+    ANY_INT, ANY_LONG, BOOLEAN, CLASS, LIST, PASSWORD, TEXT, int, list_of, long, one_of,
+};
 
 settings! {
     served "allow.everyone.if.no.acl.found": BOOLEAN => "false",
         "Whether everyone may access a resource that has no ACL.";
-    served "authorizer.class.name": one_of(&["org.apache.kafka.metadata.authorizer.StandardAuthorizer"]) => "",
+    served "authorizer.class.name": one_of(&["org.apache.kafka.metadata.authorizer.StandardAuthorizer"]), Wider(TEXT) => "",
         "The authorizer that enforces ACLs. Without one, every client may do everything.";
     other "connection.failed.authentication.delay.ms": int(0) => "100",
         "How long the broker delays closing a connection after failed authentication.";
@@ -23,7 +25,7 @@ settings! {
         "The security protocol of each listener, by the listener's name.";
     other "principal.builder.class": CLASS => "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
         "Class that derives the principal from a connection.";
-    served "sasl.enabled.mechanisms": list_of(&["GSSAPI", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]) => "GSSAPI",
+    served "sasl.enabled.mechanisms": list_of(&["GSSAPI", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]), Wider(LIST) => "GSSAPI",
         "The SASL mechanisms with which clients may authenticate.";
     other "sasl.kerberos.principal.to.local.rules": LIST => "DEFAULT",
         "Rules that map Kerberos principals to user names.";
@@ -33,7 +35,7 @@ settings! {
         "SASL mechanism for connections between brokers.";
     other "sasl.server.callback.handler.class": CLASS => "",
         "Class that verifies clients' credentials.";
-    served "sasl.server.max.receive.size": int(1) => "524288",
+    served "sasl.server.max.receive.size": int(1), Wider(ANY_INT) => "524288",
         "Maximum size of a request before authentication has completed.";
     other "ssl.allow.dn.changes": BOOLEAN => "false",
         "Whether a renewed certificate may have a different distinguished name.";

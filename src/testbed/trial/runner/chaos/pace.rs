@@ -61,7 +61,8 @@ fn unpaced(plan: &mut Plan) -> impl Iterator<Item = &mut ProducerPlan> {
 
 fn commit_interval(plan: &Plan) -> Duration {
     let groups = plan.groups.iter().filter_map(|(name, group)| group.client_configs(name).ok());
-    groups.flatten().map(|config| config.auto_commit_interval).max().unwrap_or(COMMIT_INTERVAL)
+    let intervals = groups.flatten().map(|config| config.auto_commit_interval);
+    intervals.filter(|it| *it != Duration::MAX).max().unwrap_or(COMMIT_INTERVAL)
 }
 
 /// Delays the input until just before a commit that a timer makes, so that this finds records in hand.

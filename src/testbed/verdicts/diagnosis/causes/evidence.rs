@@ -212,6 +212,7 @@ fn describe_position(
         }
         PositionReason::ResetToEarliest => "start",
         PositionReason::ResetToLatest => "end",
+        PositionReason::ResetByDuration => "first record within by_duration",
         PositionReason::Unhandled => {
             return format!("{node} fetched {partition}@{offset} again, which it had not handled");
         }

@@ -183,7 +183,10 @@ fn undone_commit<'a>(
     }
     let is_reset = matches!(
         began.kind.client(),
-        Some(ClientEvent::PositionSet { why: PositionReason::ResetToEarliest, .. })
+        Some(ClientEvent::PositionSet {
+            why: PositionReason::ResetToEarliest | PositionReason::ResetByDuration,
+            ..
+        })
     );
     // The committed offset had expired, or its record was deleted.
     if is_reset && last.upto > Offset(0) && case.last_move_of(group, began.id).is_none() {

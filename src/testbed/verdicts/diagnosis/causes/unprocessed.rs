@@ -215,7 +215,7 @@ pub(crate) fn why_started_past(
     if required.deleted().is_some_and(|deleted| deleted < event.id) {
         return why_deleted(case, required);
     }
-    if why == PositionReason::ResetToLatest {
+    if why.is_skipping_reset() {
         return Cause::ResetToLatest;
     }
     let timeline = case.partitions.at(required.acked.partition, required.acked.event);
@@ -431,7 +431,7 @@ pub(super) fn reset_past<'a>(
     let mut later = case.positions_in(group, partition, timeline).filter(|event| event.id > since);
     later.find(|event| match event.kind.client() {
         Some(ClientEvent::PositionSet { offset, why, .. }) => {
-            *why == PositionReason::ResetToLatest && *offset > passed
+            why.is_skipping_reset() && *offset > passed
         }
         _ => false,
     })
