@@ -55,10 +55,19 @@ const JAVA: [&str; 8] = [
 /// Returns a directory with the compiled programs, and with the jars of Kafka's own client, of Kafka Streams, and of the
 /// tools for transactions and groups.
 pub(crate) fn java_client() -> PathBuf {
-    let project = sources().join("java/pom.xml");
-    let programs = JAVA.map(|name| sources().join(name));
+    compile_java("java", "java/pom.xml", &JAVA)
+}
+
+/// Returns a directory with the compiled `Settings`, and with the jars of Kafka's broker and clients.
+pub(super) fn java_settings() -> PathBuf {
+    compile_java("java-settings", "speed/pom.xml", &["settings/Settings.java"])
+}
+
+fn compile_java(name: &str, project: &str, programs: &[&str]) -> PathBuf {
+    let project = sources().join(project);
+    let programs: Vec<_> = programs.iter().map(|name| sources().join(name)).collect();
     let files: Vec<&Path> = [&project].into_iter().chain(&programs).map(PathBuf::as_path).collect();
-    let compiled = prepared("java", &files, |directory| {
+    let compiled = prepared(name, &files, |directory| {
         let to = format!("-DoutputDirectory={}", directory.display());
         run(Command::new("mvn")
             .args(["--quiet", "--batch-mode", "dependency:copy-dependencies", &to, "--file"])

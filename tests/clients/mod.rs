@@ -17,6 +17,7 @@ pub(crate) mod program;
 pub(crate) mod recorder;
 mod requests;
 mod security;
+mod settings;
 mod stored;
 mod suites;
 mod trials;
