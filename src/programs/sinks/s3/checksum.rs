@@ -3,7 +3,10 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use crc::{CRC_32_ISCSI, CRC_32_ISO_HDLC, CRC_64_NVME, Crc};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, SHA512, digest};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use xxhash_rust::{
+    xxh3::{xxh3_64, xxh3_128},
+    xxh64::xxh64,
+};
 
 use crate::http::{Failure, Request, chunks};
 
@@ -19,6 +22,7 @@ const ALGORITHMS: &[Algorithm] = &[
     ("SHA256", |it| digest(&SHA256, it).as_ref().into()),
     ("SHA512", |it| digest(&SHA512, it).as_ref().into()),
     ("XXHASH3", |it| xxh3_64(it).to_be_bytes().into()),
+    ("XXHASH64", |it| xxh64(it, 0).to_be_bytes().into()),
     ("XXHASH128", |it| xxh3_128(it).to_be_bytes().into()),
 ];
 
