@@ -130,6 +130,7 @@ impl<'p> Draft<'p> {
         notes.extend((!unset.is_empty()).then(|| {
             format!("Not set, and so empty: {}. Pass each with --env", shortened(&unset, 200))
         }));
+        notes.extend(program.samples.iter().find_map(Sample::doubt));
         let mut selected = services::select(&program.command, &program.services, &compose)?;
         let called = program.request.as_ref().map(|request| &request.call.service);
         selected.sort_by_key(|(name, ..)| Some(name) != called);

@@ -86,6 +86,17 @@ impl Sample {
         Fields::parse(text).is_ok_and(|fields| fields.is_record())
     }
 
+    /// Returns a note if it is a value that its owner may have meant as a record.
+    pub(super) fn doubt(&self) -> Option<String> {
+        let has = |name: &str| Fields::parse(&self.value).is_ok_and(|it| it.0.contains_key(name));
+        (self.topic.is_none() && has("topic") && has("payload")).then(|| {
+            format!(
+                "{} is sent whole. If only its `payload` is the value, give it an `offset`",
+                self.origin
+            )
+        })
+    }
+
     /// Returns it without any placeholder but `{i}`, `{i%N}` and `{uuid}`. A record from production may have `/orders/{id}`.
     fn escaped(mut self) -> Sample {
         static BRACE: LazyLock<Regex> =
@@ -351,6 +362,7 @@ mod tests {
             r#"{"schema":null,"payload":null}"#,
         ] {
             assert_eq!(values(value).unwrap(), [format!("f:1 - {value}")]);
+            assert_eq!(Sample::of_value(value).doubt().is_some(), value.contains("topic"));
         }
     }
 
