@@ -118,7 +118,7 @@ fn kafkas_names_take_effect_in_librdkafka_and_its_own_can_be_ignored() {
 #[test]
 fn an_error_says_who_rejects_the_setting() {
     let topic = |_: &str, lines: &str| format!("[topics.t.config]\n{lines}");
-    let (p, g): (fn(&str, &str) -> String, fn(&str, &str) -> String) = (with_producer, with_group);
+    let [p, g]: [fn(&str, &str) -> String; 2] = [with_producer, with_group];
     let mut all = String::new();
     for (file, client, line) in [
         (p, "java", "acks = 'ALL'"),
@@ -144,7 +144,7 @@ fn an_error_says_who_rejects_the_setting() {
         (topic, "topic", "retention.ms = -2"),
         (topic, "topic", "retention.bytes = -2"),
     ] {
-        let problems = load(&format!("scenario = 1\n{}", file(client, line))).err().expect(line);
+        let problems = load(&format!("scenario = 1\n{}", file(client, line))).expect_err(line);
         let [problem] = &problems.problems[..] else { panic!("{problems}") };
         let help = problem.help.as_ref().map(|help| format!(" ({help})")).unwrap_or_default();
         all += &format!("{client}: {line}\n    {}: {}{help}\n", problem.label, problem.message);
