@@ -8,13 +8,16 @@ use crate::markdown::{Page, files, pages};
 use crate::session::Session;
 
 /// Hyphenated names that belong to other projects or to an example.
-const FOREIGN: [&str; 6] = [
+const FOREIGN: [&str; 9] = [
+    "docker-compose",
     "kafka-acls",
     "kafka-configs",
+    "kafka-console-consumer",
     "kafka-protocol",
     "leader-epoch-checkpoint",
     "no-switches",
     "redis-cli",
+    "x-amz-content-sha256",
 ];
 
 /// Fails with every inline code span for which `is_wrong` is true.
