@@ -113,16 +113,17 @@ fn prepare(file: &Path, kind: Option<Kind>) -> anyhow::Result<()> {
     check_is_replaceable(file, kind)
 }
 
-/// Checks that a file can be written, and removes what an earlier run has left there. No empty file remains, which a
-/// program would find in its directory.
-pub(super) fn clear(file: &Path, kind: Kind) -> anyhow::Result<()> {
+/// Fails if a file of this kind could not be written. What an earlier run has left there stays until it is replaced.
+#[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
+pub(super) fn check_is_writable(file: &Path, kind: Kind) -> anyhow::Result<()> {
     prepare(file, Some(kind))?;
-    scenarios::write(file, "")?;
-    if fs::symlink_metadata(file).is_ok_and(|found| found.is_file()) {
-        // The file may be writable although its directory is not.
-        let _ = fs::remove_file(file);
-    }
-    Ok(())
+    let probe = match fs::metadata(file) {
+        // Opening a pipe would wait for its reader, and closing it would end that.
+        Ok(found) if !found.is_file() && !found.is_dir() => return Ok(()),
+        Ok(_) => fs::File::options().write(true).open(file),
+        Err(_) => tempfile::tempfile_in(file.with_file_name(".")),
+    };
+    probe.map(drop).with_context(|| format!("failed to write {}", file.display()))
 }
 
 /// True if both paths name one regular file, which need not exist yet. Devices such as `/dev/null` can be shared.

@@ -126,13 +126,15 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         bail!("--stacks needs exactly one scenario file");
     }
     if let Some(file) = &args.trace {
-        outputs::clear(file, outputs::Kind::Trace).context("failed to write the trace")?;
+        outputs::check_is_writable(file, outputs::Kind::Trace)
+            .context("failed to write the trace")?;
     }
     if let Some(file) = &args.html {
         if !is_full_report(args) {
             bail!("--html needs exactly one scenario file");
         }
-        outputs::clear(file, outputs::Kind::Page).context("failed to write the page")?;
+        outputs::check_is_writable(file, outputs::Kind::Page)
+            .context("failed to write the page")?;
     }
     Ok(Ok((loaded, cases)))
 }
