@@ -81,7 +81,8 @@ fn a_saved_contract_fails_a_bug_passes_its_fix_and_notices_an_edit() {
     let program = env::current_exe().unwrap();
     let sample = r#"--records={"id": "ORD-10482", "amount": 25}"#;
     let write = [sample, "--write=billing.toml", "--", program.to_str().unwrap(), PROGRAM];
-    check("early invoices.jsonl receipts.jsonl", &write, 0);
+    let next = "retrial check billing.toml --only kill --pairs 0 --fail-fast --env IS_BILLING=1";
+    assert_has(&check("early invoices.jsonl receipts.jsonl", &write, 0), &[next]);
     let first = saved();
     assert!(first.contains(r#""{value.id}""#), "{first}");
 

@@ -117,32 +117,23 @@ const REQUIREMENTS: &str = "Requirements";
 const SEARCH: &str = "Search";
 const RESULTS: &str = "Results";
 
+/// The default of `--pairs`.
+pub(super) const PAIRS: usize = 12;
+
 /// The options that say what a scenario file would.
 const DISCOVERY: [&str; 9] =
     ["records", "schema", "request", "respond", "env_file", "setup", "migrations", "topic", "line"];
 
-/// The options that concern only the search and its results, or that a saved file would lack.
-const NOT_FOR_WRITE: [&str; 12] = [
-    "json",
-    "verbose",
-    "out",
-    "overrides",
-    "variant",
-    "budget",
-    "time",
-    "only",
-    "skip",
-    "pairs",
-    "fail_fast",
-    "shard",
-];
+/// The options that concern only the results and the extent of a search, or that a saved file would lack.
+const NOT_FOR_WRITE: [&str; 8] =
+    ["json", "verbose", "out", "overrides", "variant", "budget", "time", "shard"];
 
 #[derive(clap::Args, Debug)]
 #[command(group = ArgGroup::new("programs").args(["program", "compose", "service"]).multiple(true))]
 #[command(group = ArgGroup::new("discovery").args(DISCOVERY).multiple(true).requires("programs"))]
 pub(super) struct Check {
     /// A scenario file
-    #[arg(value_name = "FILE", conflicts_with_all = DISCOVERY, conflicts_with_all = ["program", "compose", "service", "write"])]
+    #[arg(value_name = "FILE", conflicts_with_all = DISCOVERY, conflicts_with_all = ["program", "compose", "service", "write", "header"])]
     pub file: Option<PathBuf>,
 
     /// The command line of a program, which runs in the current directory
@@ -197,7 +188,7 @@ pub(super) struct Check {
     #[arg(long, value_name = "PATTERN", help_heading = REQUIREMENTS)]
     pub line: Option<String>,
 
-    /// Check nothing, and write what was discovered to this scenario file, with a proposed contract. Without a program, update the contract in that file
+    /// Check nothing, and write what was discovered to this scenario file, with a proposed contract. Without a program, update the contract in that file. The command for the check is printed, with the flags that select faults
     #[arg(long, value_name = "FILE", conflicts_with_all = NOT_FOR_WRITE, help_heading = REQUIREMENTS)]
     pub write: Option<PathBuf>,
 
@@ -241,7 +232,7 @@ pub(super) struct Check {
     pub min_coverage: Option<u8>,
 
     /// The most pairs of faults to try
-    #[arg(long, value_name = "N", default_value_t = 12, help_heading = SEARCH)]
+    #[arg(long, value_name = "N", default_value_t = PAIRS, help_heading = SEARCH)]
     pub pairs: usize,
 
     /// Stop at the first finding that fails the command

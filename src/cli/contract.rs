@@ -31,7 +31,7 @@ pub(super) fn write(
     streams.print(&fit(&describe(plan), width))?;
     let name = quoted(&file.display().to_string());
     let flags = streams.consent.given.flags();
-    let next = format!("retrial check {name}{flags}");
+    let next = next_command(file, options, streams);
     match &proposed {
         Ok(plan) if plan.contract.is_empty() => streams.print(&format!("{next}\n"))?,
         Ok(plan) => streams.print(&format!(
@@ -61,9 +61,10 @@ pub(super) fn update(
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
     let proposed = proposal(plan, options, streams)?;
+    let next = next_command(file, options, streams);
     let (old, new) = (contracts(plan), contracts(&proposed));
     if old == new {
-        streams.print(&format!("The contract in {} is up to date.\n", file.display()))?;
+        streams.print(&format!("The contract in {} is up to date.\n{next}\n", file.display()))?;
         return Ok(Exit::AsExpected);
     }
     let text = String::from_utf8(retrial_scenario::read_head(file, Scenario::MAX_BYTES as u64)?)?;
@@ -77,10 +78,23 @@ pub(super) fn update(
         streams.print(&(tone.paint(line) + "\n"))?;
     }
     streams.print(&format!(
-        "\nUpdated the contract in {}. Review the change, and commit it.\n",
+        "\nUpdated the contract in {}. Review the change, commit it, and run:\n{next}\n",
         file.display()
     ))?;
     Ok(Exit::AsExpected)
+}
+
+/// Returns the command that checks a file. The flags that select faults are for that, since writing injects none.
+fn next_command(file: &Path, options: &Options, streams: &Streams) -> String {
+    let mut command = format!("retrial check {}", quoted(&file.display().to_string()));
+    for (flag, faults) in [("only", &options.only), ("skip", &options.skip)] {
+        command.extend(faults.iter().map(|fault| format!(" --{flag} {}", fault.id())));
+    }
+    command.extend(
+        (options.pairs != super::args::PAIRS).then(|| format!(" --pairs {}", options.pairs)),
+    );
+    command.extend(options.fails_fast.then_some(" --fail-fast"));
+    command + &streams.consent.given.flags()
 }
 
 fn proposal(plan: &Plan, options: &Options, streams: &mut Streams) -> Result<Plan, CheckError> {

@@ -56,8 +56,11 @@ impl Given {
             Subcommands::Replay(_) | Subcommands::Compare(_) | Subcommands::Book(_) => {
                 return Ok(given);
             }
-            _ if given.of_env.is_empty() => return Ok(given),
-            _ => bail!("--env has no effect, because this command runs no real program"),
+            _ if given.of_env.is_empty() && !args.unconfined => return Ok(given),
+            _ => {
+                let flag = if args.unconfined { "--unconfined" } else { "--env" };
+                bail!("{flag} has no effect, because this command runs no real program")
+            }
         };
         for set in overrides {
             if let Some(changed) = given.without_secrets(set) {

@@ -112,7 +112,10 @@ fn a_key_whose_loss_would_weaken_security_is_an_error() {
         ),
         ("\nprincipal.builder.class=Own", "error: f:2: `principal.builder.class` is not supported"),
         ("config.providers=file", "error: f:1: `config.providers` is not supported"),
-        ("authorizer.class.name=Own", "error: f:1: `authorizer.class.name` cannot be `Own`"),
+        (
+            "authorizer.class.name=Own",
+            "error: f:1: Retrial does not simulate `authorizer.class.name` = `Own`",
+        ),
     ] {
         let stderr = refused(file);
         assert!(stderr.contains(error), "{file}\n{stderr}");

@@ -131,6 +131,9 @@ impl File<'_> {
                 "`{name}` has no effect: Kafka has no such broker setting{help}"
             )));
         };
+        if value.is_empty() && row.default.is_empty() {
+            return unused(": it is empty, as by default");
+        }
         let is_for_others = self.declared.iter().any(|it| it == self.served)
             && security::is_idle(setting, self.served, &self.kafka);
         if row.support != Support::NotModelled && instead(setting).is_none() && !is_for_others {

@@ -96,7 +96,9 @@ fn a_flag_without_an_effect_is_refused() {
         (&["hunt", "--seeds=0..2"], "--variant=a"),
         (&["hunt", "--seeds=0..2", &file], "--variations=2"),
         (&["hunt", "--merge=journal.json"], "--shard=0/2"),
-        (&["check", "--write", &file], "--only=kill"),
+        (&["check", "--write", &file], "--for=1m"),
+        (&["check", &file], "--header=a:b"),
+        (&["lint", &file], "--unconfined"),
         (&["check", "--service=a=true"], "--variant=a"),
     ] {
         let (exit, _, error) = retrial(&[command, &[flag]].concat());
