@@ -39,6 +39,7 @@ fn a_program_gets_the_environment_of_its_compose_project() {
     let with_env_file = "services: {app: {build: ., env_file: app.env}}";
     for (files, flags, mode) in [
         (&[BASE, (".env", "MODE=chosen\nHTTP_PROXY\n")][..], "", "CHOSEN"),
+        (&[BASE, (".env", "MODE=part-{i}")], "", "PART-{I}"),
         (&[BASE, OVERRIDE], "", "LATER"),
         (&[BASE, OVERRIDE], "--compose compose.yaml", "BASE"),
         (&[BASE, OVERRIDE], "--compose compose.yaml --compose compose.override.yaml", "LATER"),
@@ -116,7 +117,9 @@ fn a_program_gets_its_sample_however_that_was_saved() {
 #[test]
 fn a_write_that_fails_leaves_no_part_of_a_file() {
     let shell = project(&[]);
-    let (whole, _) = shell.run("retrial man --out man && cksum man/*");
+    let run = "retrial run 1 --html man/page --trace man/trace > /dev/null";
+    let (whole, _) = shell.run(&format!("retrial man --out man && {run} && cksum man/*"));
+    assert_prints(&shell, &format!("trap '' XFSZ; ulimit -f 1; {run}"), 2, "File too large");
     assert_prints(&shell, "trap '' XFSZ; ulimit -f 1; retrial man --out man", 2, "File too large");
     assert_eq!(shell.run("ls -A man | grep -c '^[.]'; cksum man/*").0, format!("0\n{whole}"));
 }

@@ -16,7 +16,9 @@ use retrial_history::{
 use retrial_kernel::{FileObserver, Hosts, MachineFiles, Observer, Output, Termination, Writer};
 use retrial_machines::{Deployment, Exit};
 use retrial_model::machine_of;
-use retrial_plan::{Alias, Command, Environment, Plan, RealServer, Span, expand_member, host_name};
+use retrial_plan::{
+    Alias, Command, Environment, Plan, RealServer, Resolved, Span, expand_member, host_name,
+};
 use retrial_processes::{
     StderrTail, TrialDirectories, Writers, failure,
     java::{AgentError, switch_threads},
@@ -115,6 +117,7 @@ fn variables(
     host: String,
     index: usize,
     given: &Environment,
+    resolved: &[Resolved],
     bootstrap: &[Address],
 ) -> Vec<(OsString, OsString)> {
     let servers: Vec<String> = bootstrap.iter().map(ToString::to_string).collect();
@@ -133,7 +136,13 @@ fn variables(
     let mut all: Vec<(OsString, OsString)> =
         usual.map(|(name, value)| (name.into(), value.into())).into();
     for (name, value) in given {
-        let value = expand_member(value, node, index);
+        // A Compose file or an env file was written for other tools, so its `{i}` is no placeholder.
+        let is_literal = resolved.iter().any(|it| {
+            (&it.name, &it.value) == (name, value)
+                && !it.written.contains("${env:")
+                && expand_member(&it.written, node, index) == it.written
+        });
+        let value = if is_literal { value.clone() } else { expand_member(value, node, index) };
         all.retain(|(known, _)| known != name.as_str());
         all.push((name.into(), value.into()));
     }
@@ -154,8 +163,14 @@ impl RealProgram {
         let Deployment { program, env } = self.context.trial.machines.deployment(&self.node);
         let mut given = self.environment.clone();
         given.extend(env);
-        let mut environment =
-            variables(&self.node, self.host_name(), self.index, &given, &self.context.brokers);
+        let mut environment = variables(
+            &self.node,
+            self.host_name(),
+            self.index,
+            &given,
+            &self.context.trial.plan.resolved,
+            &self.context.brokers,
+        );
         let run = &self.context.trial.plan.run;
         if run.thread_switches > 0.0 {
             switch_threads(run.thread_switches, &mut environment)?;

@@ -4,8 +4,6 @@ use parse_dockerfile::{Command as Arguments, Instruction, Stage};
 use retrial_plan::Command;
 use retrial_scenario::Build;
 
-use super::project::read;
-
 /// The `ENTRYPOINT` and the `CMD` of an image, in exec form. Those of a base image are not known.
 #[derive(Default)]
 pub(super) struct Image {
@@ -14,10 +12,10 @@ pub(super) struct Image {
 }
 
 impl Image {
-    pub fn of(build: &Build) -> Result<Image, String> {
+    /// `text` is the Dockerfile of the build.
+    pub fn of(build: &Build, text: &str) -> Result<Image, String> {
         let name = build.dockerfile.display();
-        let text = build.inline.clone().map_or_else(|| read(&build.dockerfile), Ok)?;
-        let file = parse_dockerfile::parse(&text).map_err(|error| format!("{name}: {error}"))?;
+        let file = parse_dockerfile::parse(text).map_err(|error| format!("{name}: {error}"))?;
         let stages = Vec::from_iter(file.stages());
         let last = match &build.target {
             Some(target) => named(&stages, target),
@@ -44,7 +42,7 @@ impl Image {
             }
             // An entry point discards the command of the stage that it builds on.
             if let Some(entrypoint) = entrypoint {
-                image = Image { entrypoint, command: Command::new() };
+                image = Image { entrypoint, command: Vec::new() };
             }
             image.command = command.unwrap_or(image.command);
         }
@@ -64,7 +62,7 @@ fn words(arguments: &Arguments<'_>) -> Command {
         Arguments::Shell(line) => {
             ["sh", "-c", &line.value.replace('\r', "")].map(String::from).into()
         }
-        _ => Command::new(),
+        _ => Vec::new(),
     }
 }
 
@@ -77,10 +75,11 @@ mod tests {
         let text = "FROM python AS base\nCMD [\"python\", \\\n# the worker\n \"a.py\"]\nFROM base AS shell\nENTRYPOINT run $X\n\
                     FROM base\nRUN <<END\nCMD wrong\nEND\n";
         let of = |target: Option<&str>| {
-            let (inline, target) = (Some(text.into()), target.map(Into::into));
+            let (inline, target) = (None, target.map(Into::into));
             let build =
                 Build { context: ".".into(), dockerfile: "Dockerfile".into(), inline, target };
-            Image::of(&build).map(|image| [image.entrypoint, image.command].concat().join("|"))
+            Image::of(&build, text)
+                .map(|image| [image.entrypoint, image.command].concat().join("|"))
         };
         assert_eq!(of(None).unwrap(), "python|a.py");
         assert_eq!(of(Some("shell")).unwrap(), "sh|-c|run $X");

@@ -304,7 +304,8 @@ fn command(service: &ComposeService, reference: String, file: &Path) -> Result<C
     if let (Some(build), None) = (&service.build, &service.entrypoint)
         && (service.command.is_none() || build.inline.is_some() || build.dockerfile.exists())
     {
-        let Image { entrypoint, command } = Image::of(build)?;
+        let text = build.inline.clone().map_or_else(|| read(&build.dockerfile), Ok)?;
+        let Image { entrypoint, command } = Image::of(build, &text)?;
         words.extend(entrypoint);
         words.extend(command.into_iter().filter(|_| service.command.is_none()));
     }

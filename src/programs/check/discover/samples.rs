@@ -45,7 +45,13 @@ impl Sample {
         const HELP: &str = r#"the file has either values, or records as `kcat -C -J` prints them: {"topic": "orders", "key": "7", "headers": ["type", "paid"], "payload": "..."}"#;
         let with_help = |why: String| format!("{why}\n  = help: {HELP}");
         let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
-        let is_json = lines.clone().any(|(_, line)| line.trim_start().starts_with(['{', '[']));
+        // A line of text may begin with a word in brackets, as in `[INFO]`.
+        let is_tagged = |line: &str| {
+            line.strip_prefix('[').is_some_and(|rest| rest.starts_with(char::is_alphabetic))
+        };
+        let is_json = lines
+            .clone()
+            .any(|(_, line)| line.trim_start().starts_with(['{', '[']) && !is_tagged(line));
         let samples = match is_json {
             true => json_samples(file, text).map_err(with_help)?,
             false => lines.map(|(number, line)| (number, line.to_owned())).collect(),
@@ -175,7 +181,10 @@ impl<'t> Fields<'t> {
     /// A value may have a `payload` too, as those of Kafka Connect and of an outbox do. A record also says where it is from.
     fn is_record(&self) -> bool {
         let has = |name: &str| self.0.contains_key(name);
-        let has_topic = self.0.get("topic").is_some_and(|it| it.get().starts_with('"'));
+        let has_topic = self.0.get("topic").is_some_and(|topic| {
+            // That of an MQTT message has slashes.
+            serde_json::from_str(topic.get()).is_ok_and(|name: String| !name.contains('/'))
+        });
         let is_plain = self.0.keys().all(|name| Self::OF_RECORDS.contains(&&**name));
         let has_origin = match has_topic {
             true => is_plain || has("offset"),
@@ -349,7 +358,7 @@ mod tests {
             values(bare).unwrap(),
             [r#"f:1 - {"n": 12345678901234567890123}"#, "f:3 - [1, 2]"]
         );
-        assert_eq!(values("o-1,25\r\no-2,7\r\n").unwrap(), ["f:1 - o-1,25", "f:2 - o-2,7"]);
+        assert_eq!(values("o-1,25\r\n[NEW] o-2\r\n").unwrap(), ["f:1 - o-1,25", "f:2 - [NEW] o-2"]);
     }
 
     #[test]
@@ -358,6 +367,7 @@ mod tests {
             r#"{"schema":{"type":"struct","name":"Order"},"payload":{"id":"ORD-10482","amount":25}}"#,
             r#"{"payload":"x"}"#,
             r#"{"id":7,"topic":"orders","payload":"x"}"#,
+            r#"{"topic":"sensors/1","payload":"x"}"#,
             r#"{"key":"colour","value":"red"}"#,
             r#"{"schema":null,"payload":null}"#,
         ] {

@@ -200,7 +200,15 @@ pub(super) fn prepare(
     values: &mut Variables,
     notes: &mut Vec<String>,
 ) -> Result<Vec<Service>, String> {
-    let (file, built, mut all) = (&compose.file, compose.built().join(", "), Vec::new());
+    let (file, mut all) = (&compose.file, Vec::new());
+    // A service with only an image may be the program too.
+    let others =
+        compose.services.iter().filter(|it| it.env.as_ref().is_ok_and(|env| !env.is_empty()));
+    let others = others.filter(|it| compose.servers.iter().all(|server| server.name != it.name));
+    let candidates = match compose.built().join(", ") {
+        built if built.is_empty() => Vec::from_iter(others.map(|it| &*it.name)).join(", "),
+        built => built,
+    };
     for ((label, written_command, definition), number) in selected.into_iter().zip(1..) {
         let command = values.command(&written_command, Path::new(""))?;
         let mut written_env = Environment::new();
@@ -219,8 +227,8 @@ pub(super) fn prepare(
                 }),
             );
             written_env.extend(own);
-        } else if !built.is_empty() {
-            let note = format!("No variables from {file}: --service selects one of {built}");
+        } else if !candidates.is_empty() {
+            let note = format!("No variables from {file}: --service selects one of {candidates}");
             notes.extend((!notes.contains(&note)).then_some(note));
         }
         written_env.extend(given.clone());

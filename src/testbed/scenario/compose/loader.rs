@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use retrial_plan::Environment;
 
+use super::keys::{TOP_LEVEL_KEYS, check_keys};
 use super::merge::{merge, normalize, resolved};
 use super::parse::documents;
 use super::yaml::{Map, Node, Tag, Value};
@@ -114,7 +115,7 @@ impl<'l> Loader<'l> {
         }
         let mut all = documents(file)?;
         for document in &mut all {
-            document.entries()?;
+            check_keys(document, TOP_LEVEL_KEYS)?;
             document.try_map_texts(&mut |text| self.interpolation.expand(text, context.scope))?;
         }
         Ok(all)

@@ -2,24 +2,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use super::keys::{SERVICE_KEYS, check_keys};
 use super::yaml::{Map, Node, Value};
-
-/// The keys of a service that Retrial reads.
-const KEYS: [&str; 13] = [
-    "build",
-    "command",
-    "container_name",
-    "entrypoint",
-    "env_file",
-    "environment",
-    "extends",
-    "hostname",
-    "image",
-    "networks",
-    "ports",
-    "profiles",
-    "volumes",
-];
 
 /// Returns a path of a Compose file in `directory`, without needless dots.
 pub(super) fn resolved(directory: &Path, path: &str) -> PathBuf {
@@ -35,16 +19,9 @@ pub(super) fn normalize(
     inherited: &mut dyn FnMut(&str) -> Option<String>,
 ) -> Result<Node, String> {
     let path = |text: &str| resolved(directory, text).display().to_string();
+    check_keys(service, SERVICE_KEYS)?;
     let mut map = Map::new();
     for (key, node) in service.entries()? {
-        // Compose gains keys, so only a likely typo is an error.
-        if let Some(meant) = KEYS.iter().find(|it| (1..=2).contains(&strsim::osa_distance(it, key)))
-        {
-            return Err(format!(
-                "{}: a service has no key `{key}`. Did you mean `{meant}`?",
-                node.place
-            ));
-        }
         let named = |entry: &mut dyn FnMut(&Node) -> Result<(String, Value), String>| {
             let entries =
                 node.items().map(|item| entry(item).map(|(name, it)| (name, item.with(it))));

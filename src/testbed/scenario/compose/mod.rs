@@ -3,6 +3,7 @@
 //! Retrial's own environment is never read. The variables of the command line take its place.
 
 mod files;
+mod keys;
 mod loader;
 mod merge;
 mod parse;

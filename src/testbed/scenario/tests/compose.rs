@@ -194,6 +194,14 @@ const CASES: &[Case] = &[
     ),
     // Errors.
     (
+        &[("compose.yaml", "services:\n  app:\n    image: x\n    environment:\n    A: 1")],
+        Err("compose.yaml:5: Compose has no key `A` here"),
+    ),
+    (
+        &[("compose.yaml", "services: {app: {image: x}}\nenvironment: [A=1]")],
+        Err("compose.yaml:2: Compose has no key `environment` here"),
+    ),
+    (
         &[(
             "compose.yaml",
             "services:\n  app:\n    image: x\n    environment:\n      MODE: ${MODE:?choose a mode}",
