@@ -71,7 +71,8 @@ fn a_failure_is_shrunk_explained_and_remembered() {
     fs::remove_file(file).unwrap();
     let logged =
         run(&[("FIRST_SEED", "500"), ("RETRIAL_SEED", seed.trim()), ("RETRIAL_LOG", "sims=info")]);
-    assert!(logged.contains(&command));
+    assert!(logged.contains(&command) && logged.contains("billing/1 crashed"), "{logged}");
+    assert!(first.contains("Shrunk") && !logged.contains("Shrunk"), "{logged}");
     let line = regex::Regex::new(r"[1-9]\.\d{3}s +INFO .*billing/1.*charging shop#0").unwrap();
     assert!(line.is_match(&logged), "{logged}");
 }
@@ -92,7 +93,12 @@ fn a_panic_is_a_failure() {
     });
     assert_fails(
         sim.expect(ProcessedAtMostOnce, "billing"),
-        &["billing/1 panicked: no such customer", file!(), "Shrunk"],
+        &[
+            "billing/1 panicked: no such customer",
+            file!(),
+            "Shrunk",
+            "Your code panicked on billing/1.",
+        ],
     );
 }
 
@@ -108,6 +114,20 @@ fn a_false_predicate_keeps_only_the_faults_that_it_needs() {
         !run.events().iter().any(|event| &*event.node == "b1" && event.kind.is_stop())
     });
     assert!(!assert_fails(sim, &["b1 stays up", "\"crash\"", "records = 4"]).contains("pause"));
+}
+
+#[test]
+fn the_seed_decides_the_order_of_a_hash_map() {
+    let sim = billing().member_code("billing", |member| async move {
+        let numbers = std::collections::HashSet::<u8>::from_iter(0..50);
+        member.put("order", format!("{numbers:?}"));
+        commit_first(member).await
+    });
+    let sim = sim.chaos([Fault::Crash]);
+    let orders = || [1, 2, 3].map(|seed| sim.run(seed).get("order").unwrap().to_owned());
+    let first = orders();
+    assert_eq!(first, orders());
+    assert_ne!(first[0], first[1]);
 }
 
 #[test]
@@ -191,7 +211,10 @@ fn a_predicate_reads_the_store_and_no_verdict_on_an_unknown_name() {
     });
     let counts = counts.expect_that("it counts four", |run| run.get("total") == Some("IIII"));
     counts.check(0..2);
-    assert_fails(counts.set("producers.shop.records", 5), &["it counts four"]);
+    assert_fails(
+        counts.set("producers.shop.records", 5),
+        &["it counts four", r#""total" = "IIIII""#],
+    );
     let misspelt = thread::spawn(|| billing().run(0).verdict(ProcessedAtLeastOnce, "biling"));
     assert!(misspelt.join().unwrap_err().downcast::<String>().unwrap().contains("[\"billing\"]"));
 }

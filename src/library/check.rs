@@ -7,6 +7,7 @@ use std::{borrow::Cow, io::Write as _, sync::Arc};
 use proptest::strategy::Strategy;
 use retrial_env::Lock;
 use retrial_history::{Event, Loss, MachineEvent};
+use retrial_plan::shortened;
 use retrial_report::difference;
 use retrial_scenario::{Scenario, to_toml};
 use retrial_search::{Anomaly, Find, Hunt, SearchSpace, Shard, Shrunk, Summary, campaign};
@@ -26,7 +27,6 @@ help: code in a trial must not depend on anything outside of it. Use
     node.sleep(duration).await               instead of tokio::time or std::thread::sleep
     node.spawn(future)                       instead of tokio::spawn or std::thread::spawn
     node.rng()                               instead of another source of random numbers
-    BTreeMap and BTreeSet                    instead of iterating over a HashMap or a HashSet
     tokio::select! { biased; .. }            instead of a random choice of branch
 where `node` is your Member or Producer.";
 
@@ -86,7 +86,12 @@ impl Sim {
         }
         let is_same = |other: &Find| other.what == find.what;
         let finds = |other: &Trial| self.false_predicates(other).filter(is_same).collect();
-        describe(&find, shrink_steps(trial, find.clone(), threads(), &finds))
+        let store = describe_store(&trial);
+        let rest = match environment::is_single_seed() {
+            true => Run(trial).report(),
+            false => describe(shrink_steps(trial, find.clone(), threads(), &finds)),
+        };
+        format!("{find}\n\n{store}{rest}")
     }
 }
 
@@ -198,17 +203,34 @@ fn explain(trial: Trial, find: Find) -> String {
     if !find.anomaly.can_be_shrunk() {
         return format!("{find}\n\n{}", Run(trial).timeline());
     }
+    // The run that found this seed has shown the shrunk trial.
+    if environment::is_single_seed() {
+        return format!("{find}\n\n{}", Run(trial).report());
+    }
     // Shrinking may take minutes. Unlike `eprintln!`, this is not captured by the test harness.
     let _ = writeln!(std::io::stderr(), "seed {}: {}; shrinking", trial.seed, find.anomaly);
-    describe(&find.clone(), shrink(trial, find, threads(), |_| {}))
+    format!("{find}\n\n{}", describe(shrink(trial, find.clone(), threads(), |_| {})))
 }
 
-fn describe(find: &Find, Shrunk { trial, trials, .. }: Shrunk) -> String {
+/// Lists what the user's code has stored, which is what a predicate usually reads.
+fn describe_store(trial: &Trial) -> String {
+    const MAX_ENTRIES: usize = 50;
+    if trial.store.is_empty() {
+        return String::new();
+    }
+    let entries = trial.store.iter().take(MAX_ENTRIES);
+    let lines = entries.map(|(key, value)| format!("    {key:?} = {:?}\n", shortened(value, 200)));
+    let more = trial.store.len().saturating_sub(MAX_ENTRIES);
+    let more = (more > 0).then(|| format!("    and {more} more\n"));
+    format!("The store at the end:\n{}\n", String::from_iter(lines.chain(more)))
+}
+
+fn describe(Shrunk { trial, trials, .. }: Shrunk) -> String {
     let mut plan = retrial_plan::Plan::clone(&trial.plan);
     plan.run.seed = trial.seed;
     let notes = plan.code.keys().map(|name| format!("# Your code replaces the `app` of {name}.\n"));
     let (plan, report) = (notes.collect::<String>() + &to_toml(&plan), Run(trial).report());
-    format!("{find}\n\nShrunk in {trials} trials to this plan:\n\n{plan}\n{report}")
+    format!("Shrunk in {trials} trials to this plan:\n\n{plan}\n{report}")
 }
 
 /// Returns the names of Retrial's own campaigns, each of which generates a cluster, a workload and faults from a seed.

@@ -76,16 +76,11 @@ fn run(
     let plan = &expand(plan, seed, |calm| run_trial(calm, None, seed).history);
     let options =
         WorldOptions { keeps_messages: recording != Recording::Events, ..WorldOptions::default() };
+    // This builds maps, and madsim can seed the hash keys of a thread only before its first map.
+    let recorder = Recorder::new(setup(plan));
     on_new_thread(plan, seed, || {
         let drive = |machines| Box::pin(drive(Arc::clone(plan), machines)) as _;
-        simulate(
-            plan,
-            (variant, seed),
-            options,
-            Recorder::new(setup(plan)),
-            Box::new(drive),
-            &|_| {},
-        )
+        simulate(plan, (variant, seed), options, recorder, Box::new(drive), &|_| {})
     })
 }
 
