@@ -5,6 +5,9 @@ use std::path::{Component, Path, PathBuf};
 use super::keys::{SERVICE_KEYS, check_keys};
 use super::yaml::{Map, Node, Value};
 
+/// The name and the value that an item of a list stands for.
+type Entry = Result<(String, Value), String>;
+
 /// Returns a path of a Compose file in `directory`, without needless dots.
 pub(super) fn resolved(directory: &Path, path: &str) -> PathBuf {
     let path = directory.join(path);
@@ -22,7 +25,7 @@ pub(super) fn normalize(
     check_keys(service, SERVICE_KEYS)?;
     let mut map = Map::new();
     for (key, node) in service.entries()? {
-        let named = |entry: &mut dyn FnMut(&Node) -> Result<(String, Value), String>| {
+        let named = |entry: &mut dyn FnMut(&Node) -> Entry| {
             let entries =
                 node.items().map(|item| entry(item).map(|(name, it)| (name, item.with(it))));
             entries.collect::<Result<_, _>>().map(Value::Map)
