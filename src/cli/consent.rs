@@ -53,7 +53,7 @@ impl Consent {
             variables.resolve(Arc::make_mut(plan)).map_err(anyhow::Error::msg)?;
             // A trace has to repeat.
             if self.command != "replay" {
-                variables.pass_to_programs(&self.given.of_env, Arc::make_mut(plan));
+                variables.pass_to_programs(&self.given.in_force(), Arc::make_mut(plan));
             }
             if variables.used().next().is_some() {
                 secrets::add(
@@ -71,7 +71,7 @@ impl Consent {
         plans: impl IntoIterator<Item = &'p Arc<Plan>>,
     ) -> anyhow::Result<()> {
         let plans = Vec::from_iter(plans);
-        for name in &self.given.of_env {
+        for name in &self.given.in_force() {
             if !plans.iter().any(|plan| Variables::is_used(name, plan)) {
                 let why = match &*self.command {
                     "replay" => "the trace does not refer to that variable",

@@ -13,6 +13,8 @@ pub(super) struct Given {
     pub values: Environment,
     /// The names of `--env`. The other values are from `--header` and `--set`.
     pub of_env: Vec<String>,
+    /// The names of the variables that `--set` gives a value.
+    assigned: Vec<String>,
     /// Those whose values were typed, and do not look secret.
     plain: Vec<String>,
 }
@@ -95,6 +97,7 @@ impl Given {
         let has_variables =
             matches!(path, [_, _, "env"] | ["setup", "env"] | ["callers", _, "headers"]);
         for (key, value) in table {
+            self.assigned.extend(has_variables.then(|| key.clone()));
             match value {
                 toml::Value::Table(inner) => {
                     self.replace_secrets(inner, &[path, &[key.as_str()]].concat())
@@ -107,6 +110,11 @@ impl Given {
                 _ => {}
             }
         }
+    }
+
+    /// Returns the names of `--env` that no `--set` overrides. A user adds that flag to a printed command, to try another value.
+    pub fn in_force(&self) -> Vec<String> {
+        self.of_env.iter().filter(|name| !self.assigned.contains(name)).cloned().collect()
     }
 
     pub fn names(&self) -> Vec<String> {

@@ -76,6 +76,8 @@ fn a_variable_to_which_the_scenario_does_not_refer_goes_to_its_programs() {
         &output_of(&["run", &file, "--logs", "--env=X=other", "--trace", &trace]),
         &["got other of 5"],
     );
+    let overridden = ["run", &file, "--logs", "--env=X=other", "--set=producers.p.env.X=set"];
+    assert_has(&output_of(&overridden), &["got set of 3"]);
     assert_has(&output_of(&["replay", &trace, "--env=X=other"]), &["the same trace again"]);
     assert_has(
         &retrial(&["replay", &trace, "--env=X=other", "--env=Y=1"]).2,
