@@ -133,7 +133,7 @@ pub(crate) fn when(event: EventName, after: Option<&str>) -> Trigger {
 }
 
 pub(crate) fn step(id: Option<&str>, trigger: Trigger, action: Action) -> Step {
-    Step { id: id.map(str::to_owned), trigger, action, rejected: None, say: None }
+    Step { id: id.map(str::to_owned), trigger, action, rejected: None, clicked: false, say: None }
 }
 
 /// Where and when a fault is injected.

@@ -268,7 +268,7 @@ fn chain(id: &str, mut trigger: Trigger, actions: Vec<(Span, Action)>) -> Vec<St
             Trigger::After { step: own.clone(), wait: Span::default() },
         );
         let id = (index == 0 || index + 1 < count).then_some(own);
-        let mut step = Step { id, trigger, action, rejected: None, say: None };
+        let mut step = Step { id, trigger, action, rejected: None, clicked: false, say: None };
         // Only the first is the fault that was asked for. An election that follows may well not be needed.
         if index > 0 {
             step.allow_rejection();

@@ -35,6 +35,7 @@ mod caller;
 mod calls;
 mod cause;
 mod chaos;
+mod clicks;
 mod clients;
 mod cluster;
 mod code;

@@ -295,7 +295,11 @@ pub struct Step {
     /// "GroupNotEmptyException", or "maybe" if it may succeed or fail. If omitted, a rejection fails the trial.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected: Option<String>,
-    /// Text that the timeline shows when the step fires.
+    /// True if a click in `retrial play` has added the step. `[chaos]` chooses its faults as if the step were absent. Without a
+    /// fixed `run.end`, all faults are repaired 45 seconds after the last such step with `at`, or later while other steps go on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub clicked: bool,
+    /// Text that is shown when the step fires. It should say only what has happened by then.
     pub say: Option<String>,
 }
 

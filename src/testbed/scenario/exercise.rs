@@ -17,7 +17,7 @@ pub struct Exercise {
     /// The hints, from the vaguest to the solution. `retrial play` hides `[exercise]` if it is the last table of the file.
     #[serde(default)]
     pub hints: Vec<String>,
-    /// The sentence to remember, which is shown once the exercise is solved.
+    /// The sentence to remember, which is shown once the exercise is solved. It should be true of every solution.
     pub takeaway: Option<String>,
     /// Those of `run.seeds` on which incomplete solutions are known to fail. They are tried first.
     #[serde(default)]
@@ -33,6 +33,11 @@ impl Exercise {
     pub fn order(&self, seeds: &RangeInclusive<u64>) -> impl Iterator<Item = u64> {
         let rest = seeds.clone().filter(|seed| !self.first_seeds.contains(seed));
         self.first_seeds.iter().copied().chain(rest)
+    }
+
+    /// True if the task is to find a fault.
+    pub fn has_free_steps(&self) -> bool {
+        self.may_change.iter().any(|key| key == "step")
     }
 
     /// Names what the student may change, for a message.

@@ -38,6 +38,11 @@ impl Scenario {
     /// The maximum size of a scenario file, in bytes.
     pub const MAX_BYTES: usize = 1 << 20;
 
+    /// True if it tells a story: it has a question or a conclusion.
+    pub fn is_lesson(&self) -> bool {
+        self.predict.is_some() || self.takeaway.is_some()
+    }
+
     /// Loads the scenario `name` from `text`. Messages refer to the text as `file`. Each of the `overrides` is a
     /// `--set` argument: a dotted key and a TOML value or bare string, such as `producers.shop.config.acks=all`.
     ///

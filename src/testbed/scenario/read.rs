@@ -139,7 +139,7 @@ pub const RENAMED: &str = "CHANGELOG.md lists the names that have changed";
 /// The keys of a step that are independent of its action.
 const OF_STEPS: &[&str] = &[
     "id", "at", "when", "on", "of", "what", "record", "count", "after", "wait", "do", "rejected",
-    "say",
+    "clicked", "say",
 ];
 
 impl ReadError {

@@ -274,8 +274,9 @@ fn step(step: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
         [AT, WHEN, ON, AFTER].iter().any(|keys| keys.contains(&entry.key.as_str()))
     });
     let trigger_keys = Table { entries: trigger_keys.collect() };
-    let objects =
-        step.entries.extract_if(.., |e| !matches!(e.key.as_str(), "id" | "rejected" | "say"));
+    let objects = step
+        .entries
+        .extract_if(.., |e| !matches!(e.key.as_str(), "id" | "rejected" | "clicked" | "say"));
     let objects = Table { entries: objects.collect() };
     let trigger = match kind {
         "at" => trigger_keys.entries.into_iter().next()?,
@@ -349,7 +350,7 @@ pub(crate) fn fold(mut table: toml::Table) -> toml::Table {
         }
         return fields;
     };
-    let last = ["rejected", "say"].map(|key| Some((key.to_owned(), table.remove(key)?)));
+    let last = ["rejected", "clicked", "say"].map(|key| Some((key.to_owned(), table.remove(key)?)));
     if let Some(Fields(trigger)) = table.remove("trigger") {
         for (kind, trigger_keys) in trigger {
             match trigger_keys {

@@ -439,6 +439,7 @@ fn skip_records(
             trigger: Trigger::At(Span(input + SENT_WITHIN)),
             action: Action::DeleteRecords { partition, before },
             rejected: None,
+            clicked: false,
             say: None,
         }));
         observe(&run(plan, schedule))
@@ -461,7 +462,14 @@ fn failing_calls(plan: &Plan, at: Duration) -> Vec<Step> {
         );
         let action =
             Action::FailCalls { node, lasts, status, calls, to: None, repeats: false, once: false };
-        Step { id: None, trigger: Trigger::At(Span(at + after)), action, rejected: None, say: None }
+        Step {
+            id: None,
+            trigger: Trigger::At(Span(at + after)),
+            action,
+            rejected: None,
+            clicked: false,
+            say: None,
+        }
     };
     let nodes =
         plan.services.keys().chain(plan.servers.keys()).filter(|name| plan.can_fail_calls(name));

@@ -607,7 +607,14 @@ impl ScheduleBuilder<'_> {
         let id = format!("pattern-{}", self.steps.len() + 1);
         let next = Trigger::After { step: id.clone(), wait: Span::default() };
         let trigger = std::mem::replace(&mut self.next, next);
-        self.steps.push(Step { id: Some(id), trigger, action, rejected: None, say: None });
+        self.steps.push(Step {
+            id: Some(id),
+            trigger,
+            action,
+            rejected: None,
+            clicked: false,
+            say: None,
+        });
     }
 
     /// Delays the next step by `millis`.

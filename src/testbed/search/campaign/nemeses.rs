@@ -83,7 +83,7 @@ fn then(event: EventName, after: &str) -> Trigger {
 }
 
 pub(super) fn step(name: &str, trigger: Trigger, action: Action) -> Step {
-    Step { id: Some(id(name)), trigger, action, rejected: None, say: None }
+    Step { id: Some(id(name)), trigger, action, rejected: None, clicked: false, say: None }
 }
 
 const NOW: Span = Span::from_millis(0);

@@ -256,13 +256,21 @@ fn deaths(programs: &[String]) -> BoxedStrategy<Vec<Step>> {
             let trigger = Trigger::When { event, of, record: None, count, after: None };
             let back = Trigger::After { step: id.clone(), wait };
             let crash = Action::Crash { node: node.clone() };
-            steps.push(Step { id: Some(id), trigger, action: crash, rejected: None, say: None });
+            steps.push(Step {
+                id: Some(id),
+                trigger,
+                action: crash,
+                rejected: None,
+                clicked: false,
+                say: None,
+            });
             let restart = Action::Restart { node };
             steps.push(Step {
                 id: None,
                 trigger: back,
                 action: restart,
                 rejected: None,
+                clicked: false,
                 say: None,
             });
         }

@@ -107,13 +107,14 @@ pub(super) fn step(name: String, at: Span, generated: GeneratedAction, wait: Spa
         trigger: Trigger::At(at),
         action: first,
         rejected: None,
+        clicked: false,
         say: None,
     }];
     for (index, (wait, action)) in (1..).zip(then) {
         let trigger = Trigger::After { step: id, wait };
         id = format!("{name}-{index}");
         let own_id = (index < last).then(|| id.clone());
-        steps.push(Step { id: own_id, trigger, action, rejected: None, say: None });
+        steps.push(Step { id: own_id, trigger, action, rejected: None, clicked: false, say: None });
     }
     steps
 }
@@ -125,6 +126,7 @@ pub(super) fn at(millis: u64, action: Action) -> Step {
         trigger: Trigger::At(Span::from_millis(millis)),
         action,
         rejected: None,
+        clicked: false,
         say: None,
     }
 }

@@ -43,6 +43,8 @@ struct Watching {
     after: Option<String>,
     /// When that step fired.
     since: Duration,
+    /// True for a note with a text. It changes nothing, so it may still fire while the trial heals and drains.
+    outlasts_load: bool,
 }
 
 fn bit(name: EventName) -> u128 {
@@ -59,7 +61,7 @@ impl Board {
         let ids: SortedMap<&str, usize> = ids.collect();
         let earlier = steps.iter().map(|step| ids.get(step.trigger.after()?).copied()).collect();
         let mut board = Board { fired: vec![false; steps.len()], earlier, ..Board::default() };
-        for (step, Step { trigger, .. }) in steps.iter().enumerate() {
+        for (step, whole @ Step { trigger, say, .. }) in steps.iter().enumerate() {
             match trigger {
                 Trigger::At(span) => board.timed.push((span.0, step)),
                 Trigger::After { step: id, wait } => {
@@ -75,6 +77,7 @@ impl Board {
                         watch,
                         after: after.clone(),
                         since: Duration::ZERO,
+                        outlasts_load: whole.is_narration() && say.is_some(),
                     });
                 }
             }
@@ -84,8 +87,9 @@ impl Board {
     }
 
     fn watch_names(&mut self) {
-        self.wanted = self.watching.iter().fold(0, |bits, w| bits | bit(w.watch.event));
-        if !self.aiming.is_empty() {
+        let open = self.watching.iter().filter(|it| !self.closed || it.outlasts_load);
+        self.wanted = open.fold(0, |bits, it| bits | bit(it.watch.event));
+        if !self.aiming.is_empty() && !self.closed {
             self.wanted = EventName::ACTIONS.iter().fold(self.wanted, |bits, it| bits | bit(*it));
         }
     }
@@ -96,12 +100,10 @@ impl Board {
 
     /// Returns the steps that the event makes due, in file order.
     pub(super) fn on_event(&mut self, event: &Event) -> Vec<usize> {
-        if self.closed {
-            return Vec::new();
-        }
         let mut due = Vec::new();
         self.watching.retain_mut(|watching| {
-            let fires = watching.after.is_none() && watching.watch.on_event(event);
+            let is_open = watching.after.is_none() && (!self.closed || watching.outlasts_load);
+            let fires = is_open && watching.watch.on_event(event);
             if fires {
                 due.push(watching.step);
             }
@@ -125,7 +127,7 @@ impl Board {
             }
         }
         for (.., seen) in self.aiming.iter_mut().filter(|it| it.1.after() == Some(id)) {
-            *seen = Some(0);
+            *seen = (!self.closed).then_some(0);
         }
     }
 
@@ -214,7 +216,7 @@ impl Board {
     pub(super) fn close(&mut self) {
         self.expire();
         self.closed = true;
-        self.wanted = 0;
+        self.watch_names();
     }
 
     /// True if every step with an action has fired or never will. Narration steps are ignored.

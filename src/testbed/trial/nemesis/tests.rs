@@ -14,7 +14,7 @@ const fn secs(seconds: u64) -> Duration {
 
 fn step(id: Option<&str>, trigger: Trigger) -> Step {
     let action = Action::Crash { node: NodeRef::Name("b1".into()) };
-    Step { id: id.map(str::to_owned), trigger, action, rejected: None, say: None }
+    Step { id: id.map(str::to_owned), trigger, action, rejected: None, clicked: false, say: None }
 }
 
 fn at(seconds: u64) -> Trigger {

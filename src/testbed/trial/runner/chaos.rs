@@ -37,6 +37,14 @@ const LAST_STEPS: Duration = Duration::from_secs(1);
 /// Returns the plan with `[chaos]` expanded into steps, so that rerunning the result generates nothing new.
 pub fn expand(plan: &Arc<Plan>, seed: u64, run: impl Fn(&Arc<Plan>) -> History) -> Arc<Plan> {
     let Some(chaos) = &plan.chaos else { return Arc::clone(plan) };
+    // A click must move no earlier fault.
+    if plan.steps.iter().any(|step| step.clicked) {
+        let unclicked = Arc::new(plan.without_clicks());
+        let mut whole = Arc::unwrap_or_clone(expand(&unclicked, seed, run));
+        whole.steps.splice(..unclicked.steps.len(), plan.steps.iter().cloned());
+        whole.groups.clone_from(&plan.groups);
+        return Arc::new(whole);
+    }
     let with = |plan: &Plan, steps: Vec<Step>| {
         let steps = [plan.steps.clone(), steps, disk_steps(plan, chaos)].concat();
         Plan { chaos: None, steps, ..plan.clone() }
@@ -80,6 +88,7 @@ fn disk_steps(plan: &Plan, chaos: &ChaosPlan) -> Vec<Step> {
         trigger: Trigger::At(Span::default()),
         action: Action::HealDisk { node },
         rejected: None,
+        clicked: false,
         say: None,
     };
     programs.map(step).collect()

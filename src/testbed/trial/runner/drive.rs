@@ -421,6 +421,7 @@ impl<'h> Driver<'h> {
         if let Some(end) = self.rounds(limit).await? {
             return Ok(end);
         }
+        let repair = self.plan.repair_after_clicks().map(|at| Instant::default() + at);
         loop {
             self.host.check_setup(self, false)?;
             let now = self.world.now();
@@ -429,6 +430,13 @@ impl<'h> Driver<'h> {
             tracing::debug!(at = ?now, ?pending, called, "load");
             if self.has_timed_faults(limit)? {
                 // However idle the clients are, the cluster has yet to react to the rest of the fault.
+            } else if let Some(repair) = repair.filter(|_| now < limit) {
+                // A fault that stops all work would otherwise be repaired at once, or keep a step waiting until the limit.
+                let progressed = self.progress.with_timelines(|model| model.advance.last_change);
+                let is_stuck = !self.nemesis.is_busy() && now >= progressed + Plan::AFTER_CLICK;
+                if now >= repair && (called || is_stuck) {
+                    return Ok(PhaseEnd::End);
+                }
             } else if let Some(open) = pending {
                 if let Some(phase_end) = self.phase_end(&open, limit)? {
                     return Ok(phase_end);
