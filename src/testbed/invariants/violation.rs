@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_history::EventId;
+use retrial_history::{EventId, RecordId};
 use retrial_plan::{BugIn, Cause, RecordAt};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
@@ -17,6 +17,9 @@ pub struct Violation {
     pub records: Vec<RecordAt>,
     /// Those of the records whose work is not lost: they wait in the log for a group that has stopped.
     pub stalled: Vec<RecordAt>,
+    /// The records that were lost, repeated or rejected, by identity, each with its place if it has one. An offset can hold
+    /// several records in turn and a record can be at several offsets, so only these can be counted.
+    pub identities: Vec<(RecordId, Option<RecordAt>)>,
     pub cause: Cause,
     /// The shortest chain of events that shows it, oldest first.
     pub why: Vec<Evidence>,
@@ -70,6 +73,7 @@ impl Violation {
             what: what.into(),
             records: Vec::new(),
             stalled: Vec::new(),
+            identities: Vec::new(),
             cause,
             why,
             context: Vec::new(),
@@ -164,6 +168,13 @@ impl<K: Ord> GroupedViolations<K> {
         } else {
             self.0.insert(key, (make(), 0));
         }
+    }
+
+    /// Like [`Self::add`], for a record that has no place in a log.
+    pub fn add_unplaced(&mut self, key: K, record: &RecordId, make: impl FnOnce() -> Violation) {
+        let (violation, _) =
+            self.0.entry(key).and_modify(|(_, more)| *more += 1).or_insert_with(|| (make(), 0));
+        violation.identities.push((record.clone(), None));
     }
 
     /// Returns one violation for each key, in their order.

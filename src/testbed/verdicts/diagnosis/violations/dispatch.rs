@@ -1,7 +1,10 @@
 //! Passes each kind of anomaly to the module that describes it.
 
-use retrial_guarantees::Anomalies;
+use retrial_guarantees::{Anomalies, Place};
+use retrial_history::RecordId;
 use retrial_invariants::{GroupedViolations, Violation};
+use retrial_model::{Acked, SeenRecord};
+use retrial_types::{SortedMap, SortedSet};
 
 use super::{delivery, groups, logs, outputs, reads, requests, shares, transactions, writes};
 use crate::diagnosis::{case::Case, causes::ShareCase};
@@ -20,11 +23,42 @@ pub(crate) fn describe<'a>(
             Anomalies::NeverAppended(all) => writes::never_appended(case, all, &mut rejected),
             Anomalies::NeverSent(all) => writes::never_sent(all, &mut rejected),
             Anomalies::AbortedUnrequested(all) => writes::aborted(case, of, all, &mut rejected),
-            _ => violations.extend(of_one_kind(case, of, anomalies)),
+            _ => violations.extend(identified(of_one_kind(case, of, anomalies), anomalies)),
         }
     }
     violations.extend(rejected.into_violations());
     violations
+}
+
+/// Gives each violation the identities of the harmed records at its places.
+fn identified(mut violations: Vec<Violation>, anomalies: &Anomalies<'_>) -> Vec<Violation> {
+    let mut by_place: SortedMap<Place<'_>, Vec<&RecordId>> = SortedMap::new();
+    for (place, record) in harmed(anomalies) {
+        by_place.entry(place).or_default().push(record);
+    }
+    for Violation { records, identities, .. } in &mut violations {
+        for place in SortedSet::from_iter(&*records) {
+            let there = by_place.get(&(&place.partition, place.offset)).into_iter().flatten();
+            identities.extend(there.map(|record| ((*record).clone(), Some(place.clone()))));
+        }
+    }
+    violations
+}
+
+/// Returns the records that were lost or repeated, with their places.
+fn harmed<'a>(anomalies: &'a Anomalies<'a>) -> Vec<(Place<'a>, &'a RecordId)> {
+    use Anomalies::*;
+    let acked = |it: &Acked<'a>| ((it.partition, it.offset), it.record);
+    let seen = |it: &SeenRecord<'a>| Some(((it.partition, it.offset), it.entry.record.as_ref()?));
+    match anomalies {
+        Unprocessed(all) => all.iter().map(|it| acked(it.record.acked)).collect(),
+        LostWrite(all) => all.iter().map(|it| acked(it.acked)).collect(),
+        DeletedEarly(all) => all.iter().map(|it| acked(it.acked)).collect(),
+        Repeated(all) => all.iter().filter_map(|it| seen(&it.record)).collect(),
+        CopyRepeated(all) => all.iter().filter_map(|it| seen(&it.copies[1].0)).collect(),
+        DuplicateAppend(all) => all.iter().map(|it| (it.again.place(), it.again.id)).collect(),
+        _ => Vec::new(),
+    }
 }
 
 fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -> Vec<Violation> {

@@ -114,13 +114,17 @@ fn existence(case: &Case<'_>, Required { stored, .. }: Required<'_>) -> Evidence
 }
 
 pub(super) fn offsets_reused(case: &Case<'_>, all: &[OffsetReused<'_>]) -> Vec<Violation> {
-    let mut grouped = GroupedViolations::new();
+    let (mut grouped, mut counted) = (GroupedViolations::new(), retrial_types::SortedSet::new());
     for &OffsetReused {
         place: (partition, offset),
         first: (first, since),
         second: (second, then),
     } in all
     {
+        // Each client that sees the other record makes an anomaly of its own.
+        if !counted.insert((partition, offset, first, second)) {
+            continue;
+        }
         let reason = why_vanished(case, partition, offset, since);
         let place = at(partition, offset);
         grouped.add((partition, reason.cause), place.clone(), || {

@@ -21,7 +21,7 @@ pub(super) fn failed(
             continue;
         }
         let reason = why_send_failed(case, &failed_send);
-        grouped.add(reason.cause, None, || {
+        grouped.add_unplaced(reason.cause, failed_send.record, || {
             let (record, error) = (failed_send.record, failed_send.error);
             let obstacle = failed_send.describe_obstacle(case, reason.cause);
             Violation::new(
@@ -42,7 +42,7 @@ pub(super) fn never_appended(
     grouped: &mut GroupedViolations<Cause>,
 ) {
     for &NeverAppended { record, event } in all {
-        grouped.add(Cause::AcksZero, None, || {
+        grouped.add_unplaced(Cause::AcksZero, record, || {
             let sent = case.sent(record).map(|it| Evidence::new(it, format!("{record} was sent")));
             let says = format!("{} took it for written, without a response", event.node);
             let what = format!("{record} was sent with acks=0, and no log has had it");
@@ -55,7 +55,7 @@ pub(super) fn never_appended(
 
 pub(super) fn never_sent(all: &[NeverSent<'_>], grouped: &mut GroupedViolations<Cause>) {
     for &NeverSent { record, sent, end } in all {
-        grouped.add(Cause::NeverSent, None, || {
+        grouped.add_unplaced(Cause::NeverSent, record, || {
             Violation::new(
                 "rejected-write",
                 format!("{record} never left the client"),
