@@ -39,12 +39,15 @@ def click(retrial: str) -> Cost:
     server = subprocess.Popen([retrial, "play", FILE], stdout=subprocess.PIPE, text=True)
     assert server.stdout is not None
     try:
-        edit = {"step": {"at": "3s", "action": "crash", "node": "b3"}}
-        body = json.dumps({"text": Path(FILE).read_text(), "edit": edit}).encode()
         address = server.stdout.readline().split()[0]
-        request = urllib.request.Request(address + "run", body, {"X-Retrial": "play"})
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
-            response.read()
+
+        def post(path: str, body: object) -> bytes:
+            request = urllib.request.Request(address + path, json.dumps(body).encode(), {"X-Retrial": "play"})
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+                return bytes(response.read())
+
+        edit = {"step": {"at": "3s", "action": "crash", "node": "b3"}}
+        post("run", {"text": json.loads(post("inspect", {"text": Path(FILE).read_text(), "edit": edit}))["text"]})
         return finish(server)
     finally:
         server.kill()

@@ -588,6 +588,10 @@ pub(super) struct Play {
     /// The port to listen on, at 127.0.0.1 [default: a free port]
     #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
     pub port: u16,
+
+    /// Run one trial for the page, in a process that a newer edit can end
+    #[arg(long, hide = true)]
+    pub worker: bool,
 }
 
 #[derive(clap::Args, Debug)]

@@ -1,17 +1,13 @@
 //! `retrial book`: writes the lessons as HTML pages with a table of contents, in English and Chinese.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use anyhow::anyhow;
 use retrial_report::Origin;
 use retrial_report::viewer::{Catalogue, Entry, Link, Section, contents};
 
 use super::page::{RecordedRun, page, run_all};
 use super::scenarios::{self, Loaded};
-use super::{args::Book, exit::Exit, lessons, outputs, streams::Streams};
-
-/// The size limit of a file of translations.
-const MAX_TRANSLATION_BYTES: u64 = 16 << 20;
+use super::{args::Book, exit::Exit, lessons, outputs, streams::Streams, translations};
 
 /// The link from a page to its translation.
 struct OtherLanguage {
@@ -32,31 +28,20 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     };
     lessons.iter_mut().try_for_each(|lesson| streams.consent.admit_all(&mut lesson.scenario))?;
     streams.consent.require_effect(lessons.iter().map(|lesson| &lesson.scenario.plan))?;
-    let mut chinese = Catalogue::chinese();
-    if args.lessons.iter().any(|it| lessons::is_directory(it) || lessons::find(it).is_some()) {
-        chinese.add(lessons::CHINESE).map_err(anyhow::Error::msg)?;
-    }
-    for texts in args.lessons.iter().map(|dir| dir.join(lessons::CHINESE_FILE)) {
-        if texts.is_file() {
-            let file = String::from_utf8(retrial_scenario::read_whole(
-                &texts,
-                MAX_TRANSLATION_BYTES,
-                "translations",
-            )?);
-            let added = file.map_err(anyhow::Error::new).and_then(|it| Ok(chinese.add(&it)?));
-            added.map_err(|error| anyhow!("{}: {error}", texts.display()))?;
-        }
-    }
+    let chinese = translations::chinese(args.lessons.iter().map(PathBuf::as_path))?;
     let zh = args.dir.join("zh");
     let exercises = Vec::from_iter(lessons.extract_if(.., |one| one.scenario.exercise.is_some()));
     let files: Vec<String> = lessons.iter().map(|lesson| file_of(&lesson.origin)).collect();
-    let first_hour =
-        Vec::from_iter((0..lessons.len()).filter(|index| is_in_first_hour(&lessons[*index])));
+    let is_in_first_hour = |at: &usize| lessons::is_in_first_hour(&lessons[*at].scenario.plan.name);
+    let first_hour = Vec::from_iter((0..lessons.len()).filter(is_in_first_hour));
+    let index_page = "index.html#exercises".to_owned();
     for (index, lesson) in lessons.iter().enumerate() {
         let ran = run_all(&lesson.scenario);
         let onward = first_hour.iter().skip_while(|own| **own != index).nth(1);
+        let is_last = first_hour.last() == Some(&index) || index + 1 == files.len();
         let next = [
             ("Next in the first hour", onward.map(|next| &files[*next])),
+            ("Exercises", Some(&index_page).filter(|_| is_last && !exercises.is_empty())),
             ("Next lesson", files.get(index + 1)),
         ];
         let next = next.into_iter().filter_map(|(text, file)| Some((text, file?))).enumerate();
@@ -73,16 +58,23 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
         Vec::from_iter(lessons.iter().zip(&files).map(|(lesson, file)| entry(lesson, Some(file))));
     let sections = [
         Section {
+            id: "first-hour",
             heading: "The first hour",
             about: "Start here. These lessons cover order, at most once, at least once and exactly once.",
             entries: first_hour.iter().map(|index| entries[*index]).collect(),
         },
         Section {
+            id: "exercises",
             heading: "Exercises",
             about: "Repair a system, or find the fault that breaks it. For these you need Retrial on your computer.",
             entries: exercises.iter().map(|exercise| entry(exercise, None)).collect(),
         },
-        Section { heading: "All lessons", about: "Each lesson takes about ten minutes.", entries },
+        Section {
+            id: "all",
+            heading: "All lessons",
+            about: "Each lesson takes about ten minutes.",
+            entries,
+        },
     ];
     for (dir, other, language) in [(&args.dir, TO_CHINESE, None), (&zh, TO_ENGLISH, Some(&chinese))]
     {
@@ -95,12 +87,6 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     }
     streams.print(&format!("\nopen {}\n", args.dir.join("index.html").display()))?;
     Ok(Exit::AsExpected)
-}
-
-fn is_in_first_hour(lesson: &Loaded) -> bool {
-    let name = &lesson.scenario.plan.name;
-    lessons::FIRST_HOUR.contains(&lessons::number(name))
-        && lessons::ALL.iter().any(|own| own.name == name)
 }
 
 fn entry<'a>(Loaded { scenario, .. }: &'a Loaded, file: Option<&'a str>) -> Entry<'a> {

@@ -5,10 +5,6 @@ use std::path::Path;
 /// The name that stands for all of them.
 pub(super) const DIRECTORY: &str = "lessons";
 
-/// The file, in a directory of lessons, with their Chinese texts.
-pub(super) const CHINESE_FILE: &str = "chinese.toml";
-pub(super) const CHINESE: &str = include_str!("../../scenarios/lessons/chinese.toml");
-
 pub(super) struct Lesson {
     pub name: &'static str,
     /// Its scenario file.
@@ -82,6 +78,34 @@ pub(super) const FIRST_HOUR: [&str; 6] = ["01", "04", "12", "13", "20", "28"];
 /// Returns the number with which the name of a lesson begins: `05`, or `e01` for an exercise.
 pub(super) fn number(name: &str) -> &str {
     name.split('-').next().unwrap_or(name)
+}
+
+/// Returns the lesson or exercise of this name, if it comes with the binary.
+fn position(name: &str) -> Option<usize> {
+    ALL.iter().position(|lesson| lesson.name == name)
+}
+
+/// True for a lesson of the first hour.
+pub(super) fn is_in_first_hour(name: &str) -> bool {
+    FIRST_HOUR.contains(&number(name)) && position(name).is_some()
+}
+
+/// Returns the numbers of what may follow a lesson or an exercise, each with the text of its link. The usual one is first.
+pub(super) fn next(name: &str) -> Vec<(&'static str, &'static str)> {
+    let Some(position) = position(name) else { return Vec::new() };
+    let later = ALL[position + 1..].iter().map(|lesson| lesson.name);
+    let is_exercise = |name: &&str| name.starts_with('e');
+    let in_first_hour = later.clone().find(|name| is_in_first_hour(name) || is_exercise(name));
+    let mut names = Vec::from_iter(in_first_hour.filter(|_| is_in_first_hour(name)));
+    names.extend(later.take(1));
+    names.dedup();
+    let links = names.iter().map(|next| match (is_exercise(next), Some(next) == names.last()) {
+        (true, _) if is_exercise(&name) => ("Next exercise", number(next)),
+        (true, _) => ("Exercises", number(next)),
+        (false, true) => ("Next lesson", number(next)),
+        (false, false) => ("Next in the first hour", number(next)),
+    });
+    links.collect()
 }
 
 /// Returns the lesson with this name, such as `05-segments`, or with this number. Its leading zero may be left out.

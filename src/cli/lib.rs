@@ -17,10 +17,10 @@
 //! | `shrink` | `shrink`: reduces a failing trial |
 //! | `replay`, `compare` | commands that compare two runs |
 //! | `play`, `book`, `page` | the playground, and HTML pages |
-//! | `exercise` | judges an exercise, for `run` and `play` |
+//! | `exercise`, `controls` | judges an exercise, for `run` and `play`; the settings that a student may change |
 //! | `list`, `lint`, `explain`, `manual` | commands that run no trial, including `schema`, `completions` and `man` |
 //! | `consent`, `variables`, `secrets` | what the command line allows and gives a scenario; masking of what looks secret |
-//! | `lessons` | the lessons that come with the binary |
+//! | `lessons`, `narration`, `translations` | the lessons that come with the binary; how far their texts apply to a trial; their Chinese texts |
 //! | `serve` | the broker on real sockets and disks |
 //! | `scenarios`, `outputs` | finds and loads scenario files; keeps reports from overwriting them |
 //! | `results` | the output directory |
@@ -37,6 +37,7 @@ mod compare;
 mod consent;
 #[cfg(feature = "programs")]
 mod contract;
+mod controls;
 mod dispatch;
 mod exercise;
 mod exit;
@@ -51,6 +52,7 @@ mod lint;
 mod list;
 mod logging;
 mod manual;
+mod narration;
 mod outputs;
 mod page;
 mod patch;
@@ -73,6 +75,7 @@ mod streams;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod translations;
 mod variables;
 #[cfg(feature = "programs")]
 mod worker;

@@ -5,7 +5,7 @@ use std::path::Path;
 use retrial_report::fit;
 use retrial_scenario::Scenario;
 
-use super::{args::List, exit::Exit, lessons, outputs, scenarios, streams::Streams};
+use super::{args::List, exit::Exit, lessons, outputs, scenarios, streams::Streams, translations};
 
 pub(super) fn list(args: &List, streams: &mut Streams) -> anyhow::Result<Exit> {
     if let Some(dir) = &args.copy {
@@ -51,7 +51,7 @@ pub(super) fn list(args: &List, streams: &mut Streams) -> anyhow::Result<Exit> {
 /// Writes the files of the lessons, except those that are there already.
 fn copy(dir: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
     let all = lessons::ALL.iter().map(|it| (format!("{}{}", it.name, scenarios::SUFFIX), it.text));
-    for (name, text) in all.chain([(lessons::CHINESE_FILE.to_owned(), lessons::CHINESE)]) {
+    for (name, text) in all.chain([(translations::FILE.to_owned(), translations::BUILT_IN)]) {
         let file = dir.join(name);
         let done =
             if file.exists() { "kept " } else { outputs::write(&file, text).map(|()| "wrote")? };

@@ -9,7 +9,7 @@ use retrial_report::{Origin, Report};
 use retrial_scenario::Scenario;
 use retrial_trial::{run_trial_with_messages, run_trial_with_verdicts};
 
-use super::scenarios::description;
+use super::{lessons, narration, scenarios::description};
 
 /// A checked trial, and the messages sent on its network.
 pub(super) type RecordedRun = (Report, Vec<Message>);
@@ -41,7 +41,10 @@ pub(super) fn run_all(scenario: &Scenario) -> Vec<RecordedRun> {
     let variants =
         scenario.variants.iter().map(|variant| (Some(variant.id.as_str()), &variant.plan));
     let all = [(None, &scenario.plan)].into_iter().chain(variants);
-    all.map(|(variant, plan)| run_one(plan, variant, scenario.plan.run.seed)).collect()
+    let all = all.map(|(variant, plan)| run_one(plan, variant, scenario.plan.run.seed));
+    let mut all = Vec::from_iter(all);
+    all.iter_mut().for_each(|(report, _)| narration::limit(scenario, report));
+    all
 }
 
 /// Renders the page; in English if `language` is `None`.
@@ -58,7 +61,10 @@ pub(super) fn page(
         about: description(scenario, report.trial.variant.as_deref()),
         messages,
     });
-    Page { links, language, ..frame(scenario) }.html(&shown.collect::<Vec<_>>())
+    let next =
+        lessons::next(&scenario.plan.name).first().map(|(_, it)| format!("retrial play {it}"));
+    let page = Page { links, language, next_command: next.as_deref(), ..frame(scenario) };
+    page.html(&shown.collect::<Vec<_>>())
 }
 
 /// Returns the texts of a scenario's page.
@@ -73,6 +79,7 @@ pub(super) fn frame(scenario: &Scenario) -> Page<'_> {
             answer: it.answer,
         }),
         links: &[],
+        next_command: None,
         language: None,
     }
 }

@@ -94,6 +94,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             takeaway: None,
             question: None,
             links: &[],
+            next_command: None,
             language: None,
         };
         let shown =

@@ -18,7 +18,7 @@ use super::junit::{CaseResult, FirstFailure, Junit};
 use super::page::{RecordedRun, page, run_one, run_traced, run_without_messages};
 use super::scenarios::{self, Loaded, description};
 use super::sweep::{self, Case, Format};
-use super::{exercise, exit::Exit, lessons, outputs, streams::Streams};
+use super::{exercise, exit::Exit, lessons, narration, outputs, streams::Streams};
 
 pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
     let reports = [("--junit", &args.junit), ("--trace", &args.trace), ("--html", &args.html)];
@@ -53,16 +53,14 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
     };
     if is_full_report(args) && args.seed.is_none() && loaded[0].scenario.exercise.is_some() {
-        let failure = exercise::first_failure(&loaded[0].scenario, sweep::threads(args.jobs));
-        let seed = failure.unwrap_or(*loaded[0].scenario.seeds.start());
+        let seed = exercise::deciding_seed(&loaded[0].scenario, sweep::threads(args.jobs));
         cases.iter_mut().for_each(|case| case.seeds = seed..=seed);
-        let result = exercise::result(&loaded[0].scenario, failure, &layout);
-        let exit = report_in_full(args, &loaded[0], &cases, streams)?;
-        streams.print(&result)?;
+        let (exit, ran) = report_in_full(args, &loaded[0], &cases, streams)?;
+        streams.print(&exercise::result(&loaded[0].scenario, &ran[0].0, &layout))?;
         return Ok(exit);
     }
     if is_full_report(args) {
-        return report_in_full(args, &loaded[0], &cases, streams);
+        return Ok(report_in_full(args, &loaded[0], &cases, streams)?.0);
     }
     let options = sweep::Options {
         format: if args.json { Format::JsonLines } else { Format::Text },
@@ -270,7 +268,7 @@ fn report_in_full(
     loaded: &Loaded,
     cases: &[Case],
     streams: &mut Streams,
-) -> anyhow::Result<Exit> {
+) -> anyhow::Result<(Exit, Vec<RecordedRun>)> {
     let layout = streams.layout();
     let names = cases.iter().filter_map(|case| case.variant.as_ref()).map(String::len);
     let width = names.max().unwrap_or(0);
@@ -290,10 +288,11 @@ fn report_in_full(
         tally.wall = started.elapsed();
         let repetition = args.twice.then(|| repeat(case, &report.trial, &mut tally));
         tally.conclude(&mut report);
+        narration::limit(&loaded.scenario, &mut report);
         if args.logs {
             streams.print(&logs(&report.trial))?;
         }
-        let about = description(&loaded.scenario, variant);
+        let about = description(&loaded.scenario, variant).filter(|_| report.begins_as_written());
         if ran.is_empty() {
             streams.print(&trial_page(&report, cases.len() - 1, about, &layout))?;
             if cases.len() > 1 {
@@ -338,8 +337,8 @@ fn report_in_full(
         }
         ran.push((report, sent));
     }
-    if let Some(takeaway) = &loaded.scenario.takeaway {
-        streams.print(&retrial_report::takeaway(takeaway, &layout))?;
+    for paragraph in narration::ending(&loaded.scenario, &ran[0].0) {
+        streams.print(&retrial_report::takeaway(&paragraph, &layout))?;
     }
     let shown: Vec<_> = ran.iter().map(|(report, _)| report).collect();
     streams.print(&closing(&shown, notices, &loaded.origin, began.elapsed(), &layout))?;
@@ -347,7 +346,7 @@ fn report_in_full(
     if let Some(file) = &args.junit {
         junit.write(file, began.elapsed())?;
     }
-    Ok(exit)
+    Ok((exit, ran))
 }
 
 /// Writes the files of `--trace` and `--html`.

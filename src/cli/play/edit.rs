@@ -1,27 +1,21 @@
 //! The changes that clicks make to the text of a scenario. They keep its comments and its layout.
 
-use anyhow::{Context, anyhow};
-use retrial_plan::End;
-use retrial_scenario::Scenario;
-use retrial_trial::run_trial;
+use anyhow::Context;
 use serde::Deserialize;
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, TableLike, Value, value};
 
-/// For how long a lesson goes on after its own story, for the faults of the student.
-const SPARE_SECONDS: u64 = 45;
-
 /// A change of a scenario. A time is written as in the file: `3.271s`.
-#[derive(Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(super) enum Edit {
     /// Appends a step whose action is on a machine or on a link.
     Step { at: String, action: String, node: Option<String>, link: Option<String> },
     /// Starts a further member of a group.
     AddMember { at: String, group: String },
-    /// Gives a dotted key a value, as `--set` does.
+    /// Gives a dotted key a value, as `--set` does. An empty value removes the key.
     Set { key: String, value: String },
-    /// Removes all steps and random faults.
-    RemoveFaults,
+    /// Removes all steps, and nothing else.
+    RemoveSteps,
 }
 
 impl Edit {
@@ -41,12 +35,11 @@ impl Edit {
                 let member = add_member(table, &group)?;
                 add_step(&mut file, at, "start", Some(("node", member.into())))?;
             }
+            Edit::Set { key, value } if value.is_empty() => unset(file.as_table_mut(), &key),
             Edit::Set { key, value } => {
                 set(file.as_table_mut(), &key, value.parse().unwrap_or_else(|_| value.into()))?;
             }
-            Edit::RemoveFaults => {
-                file.retain(|key, _| !["step", "chaos", "variant"].contains(&key))
-            }
+            Edit::RemoveSteps => _ = file.remove("step"),
         }
         // It stays at the end, where the page hides its hints.
         if let Some((key, Item::Table(mut exercise))) =
@@ -59,33 +52,14 @@ impl Edit {
     }
 }
 
-/// Returns the text with which a lesson opens. An exercise stays as it is.
-///
-/// Variants and expectations would be wrong after the first click. And the lesson gets a fixed end: a trial that ends when it is
-/// quiescent would repair a fault as soon as that has stopped all work.
-pub(super) fn for_playing(text: &str) -> anyhow::Result<String> {
-    let lesson =
-        Scenario::load("lesson", "lesson", text, &[]).map_err(|problems| anyhow!("{problems}"))?;
-    let mut file: DocumentMut = text.parse()?;
-    if lesson.exercise.is_none() {
-        file.retain(|key, _| !["variant", "expect"].contains(&key));
-        if lesson.plan.run.end == End::Quiescent {
-            let seconds =
-                run_trial(&lesson.plan, None, lesson.plan.run.seed).virtual_time.as_secs();
-            set(file.as_table_mut(), "run.end", format!("{}s", seconds + SPARE_SECONDS).into())?;
-        }
-    }
-    Ok(file.to_string())
-}
-
 fn add_step(
     file: &mut DocumentMut,
     at: String,
     action: &str,
     target: Option<(&str, Value)>,
 ) -> anyhow::Result<()> {
-    let step =
-        Table::from_iter([("at", at.into()), ("do", action.into())].into_iter().chain(target));
+    let keys = [("at", at.into()), ("do", action.into())].into_iter().chain(target);
+    let step = Table::from_iter(keys.chain([("clicked", true.into())]));
     match file.entry("step").or_insert(ArrayOfTables::new().into()) {
         Item::ArrayOfTables(steps) => steps.push(step),
         steps => steps.as_array_mut().context("`step` is no list")?.push(step.into_inline_table()),
@@ -123,14 +97,18 @@ fn set(table: &mut dyn TableLike, key: &str, mut new: Value) -> anyhow::Result<(
     Ok(())
 }
 
+fn unset(table: &mut dyn TableLike, key: &str) {
+    if table.remove(key).is_none()
+        && let Some((first, rest)) = key.split_once('.')
+        && let Some(inner) = table.get_mut(first).and_then(Item::as_table_like_mut)
+    {
+        unset(inner, rest);
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use retrial_history::Phase;
-    use retrial_scenario::Scenario;
-    use retrial_trial::run_trial;
-
-    use super::super::lessons;
-    use super::{Edit, for_playing};
+    use super::Edit;
 
     #[test]
     fn a_setting_is_changed_in_any_spelling_and_the_comments_stay() {
@@ -149,35 +127,6 @@ mod tests {
             assert!(changed.starts_with("# mine") && changed.contains("false"), "{changed}");
             assert_eq!(changed.matches("idempotence").count(), 1, "{changed}");
             changed.parse::<toml::Table>().unwrap();
-        }
-    }
-
-    #[test]
-    fn a_click_leaves_the_past_of_each_lesson_as_it_was() {
-        for lesson in lessons::ALL.iter().filter(|lesson| !lesson.name.starts_with('e')) {
-            let run = |text: &str| {
-                let scenario = Scenario::load(lesson.name, lesson.name, text, &[]);
-                let plan = scenario.unwrap_or_else(|problems| panic!("{problems}")).plan;
-                run_trial(&plan, None, plan.run.seed)
-            };
-            let text = for_playing(lesson.text).unwrap();
-            let before = run(&text);
-            let events = &before.history.events;
-            assert!(before.unfired.is_empty(), "{}", lesson.name);
-            let heal = retrial_history::TrialEvent::Phase { phase: Phase::Heal };
-            let load = events.iter().take_while(|event| event.kind.trial() != Some(&heal)).count();
-            let millis = events[load * 3 / 4].at / 1_000_000;
-            let at = format!("{millis}ms");
-            let edit = match before.plan.groups.keys().next().cloned() {
-                Some(group) => Edit::AddMember { at, group },
-                None => {
-                    Edit::Step { at, action: "pause".into(), node: Some("b1".into()), link: None }
-                }
-            };
-            let after = run(&edit.apply(&text).unwrap());
-            let past = events.partition_point(|event| event.at < millis * 1_000_000);
-            assert!(events[..past] == after.history.events[..past], "{}", lesson.name);
-            assert_ne!(before.digest(), after.digest(), "{}", lesson.name);
         }
     }
 }

@@ -7,7 +7,7 @@ use insta::assert_snapshot;
 use super::super::{Exit, dispatch::main_from, scenarios};
 
 /// Runs a command. Returns its exit code, its output and its standard error, without colours.
-pub(super) fn retrial(args: &[&str]) -> (Exit, String, String) {
+pub(crate) fn retrial(args: &[&str]) -> (Exit, String, String) {
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let args = ["retrial"].iter().chain(args);
     let exit = main_from(args, &mut out, &mut err);
@@ -20,14 +20,14 @@ pub(super) fn retrial(args: &[&str]) -> (Exit, String, String) {
 
 /// Runs a command that must end as expected, and returns its output.
 #[track_caller]
-pub(super) fn output_of(args: &[&str]) -> String {
+pub(crate) fn output_of(args: &[&str]) -> String {
     let (exit, out, err) = retrial(args);
     assert_eq!(exit, Exit::AsExpected, "{out}{err}");
     out
 }
 
 #[track_caller]
-pub(super) fn assert_has(text: &str, parts: &[&str]) {
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "no `{part}` in\n{text}");
     }
@@ -48,11 +48,11 @@ fn help_is_a_result() {
     assert_snapshot!(out);
 }
 
-pub(super) fn text_of(file: &Path) -> String {
+pub(crate) fn text_of(file: &Path) -> String {
     String::from_utf8(retrial_scenario::read_head(file, u64::MAX).unwrap()).unwrap()
 }
 
-pub(super) fn scenario(name: &str) -> String {
+pub(crate) fn scenario(name: &str) -> String {
     format!("{}/../../scenarios/lessons/{name}.scenario.toml", env!("CARGO_MANIFEST_DIR"))
 }
 
@@ -99,7 +99,7 @@ is   = "20"
 "#;
 
 /// Writes [`SMALL`] to a temporary directory, which is removed when the first value is dropped.
-pub(super) fn small() -> (tempfile::TempDir, String) {
+pub(crate) fn small() -> (tempfile::TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("small.scenario.toml");
     scenarios::write(&file, SMALL).unwrap();

@@ -2,7 +2,7 @@
 
 mod arguments;
 mod bad_input;
-mod commands;
+pub(crate) mod commands;
 mod exits;
 mod hints;
 mod hunts;

@@ -49,6 +49,5 @@ mod writes;
 pub use anomalies::*;
 pub use check::{Check, Exclusion, Status, Unknown};
 pub use dispatch::check;
-pub use logs::lost_records;
 pub use required::required_records;
 pub use uncovered::uncovered;

@@ -6,7 +6,7 @@
 use retrial_history::{Outcome, ProgramEvent, RecordId};
 use retrial_model::{Compaction, Fate, Likeness, Model, StoredRecord, is_part_of};
 use retrial_plan::Exemption;
-use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use retrial_types::TopicPartition;
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::anomalies::{AppendedOutOfOrder, DeletedEarly, DuplicateAppend, KeySplit};
@@ -209,14 +209,4 @@ pub(crate) fn key_order<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     }
     check.examine_records(keys.compared());
     check.with(split).and(in_send_order(model, of, true))
-}
-
-/// Returns the offsets of acknowledged records that their logs lost, by partition.
-pub fn lost_records(model: &Model<'_>) -> SortedMap<TopicPartition, SortedSet<Offset>> {
-    let mut lost: SortedMap<TopicPartition, SortedSet<Offset>> = SortedMap::new();
-    let acked = model.acked.iter().filter_map(|acked| model.stored.of(acked));
-    for record in acked.filter(|record| record.is_lost()) {
-        lost.entry(record.partition.clone()).or_default().insert(record.offset);
-    }
-    lost
 }

@@ -79,10 +79,10 @@ pub use sweep::{
     failure_details, failure_message, sweep_coverage, sweep_holds, sweep_line, sweep_summary,
 };
 pub use tally::{Failure, Tally};
-pub use text::count;
+pub use text::{count, expectation};
 pub use timeline::{Line, timeline, timeline_lines};
 pub use trace::{MAX_TRACE_BYTES, read_trace, write_trace};
-pub use verdicts::{expectations, variant_line};
+pub use verdicts::{expectations, interruptions, variant_line};
 
 #[cfg(test)]
 mod tests;

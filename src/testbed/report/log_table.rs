@@ -285,8 +285,8 @@ impl<'a> LogTable<'a> {
             piece.line("epoch", Tone::Plain, |offset| self.epoch(offset), "", out);
         }
         if !self.records.lost.is_empty() {
-            let note =
-                format!("{} lost", text::count(self.records.lost.len(), "acknowledged record"));
+            let lost = self.records.lost.iter().flat_map(|offset| self.records.lost_at(*offset));
+            let note = format!("{} lost", text::count(lost.count(), "acknowledged record"));
             piece.line("lost", Tone::Plain, |offset| self.lost(offset), &note, out);
         }
         for row in &self.rows {
@@ -318,10 +318,10 @@ impl<'a> LogTable<'a> {
         !self.records.late.is_empty() || !self.records.lost.is_empty()
     }
 
-    /// Returns the number of the record that was acknowledged at this offset, if that is lost.
+    /// Returns the number of the first acknowledged record that was lost at this offset.
     fn lost(&self, offset: Offset) -> (String, Tone) {
-        match self.records.acked.get(&offset).filter(|_| self.records.lost.contains(&offset)) {
-            Some((_, record)) => (record.number.to_string(), Tone::Bad),
+        match self.records.lost_at(offset).next() {
+            Some(record) => (record.number.to_string(), Tone::Bad),
             None => ("·".to_owned(), Tone::Dim),
         }
     }

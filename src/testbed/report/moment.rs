@@ -65,7 +65,7 @@ pub fn moment(report: &Report, moment: Moment, layout: &Layout) -> Result<String
         MomentError::OutOfRange { moment, last, end }
     })?;
     // Verdicts are dropped, because their evidence may lie after the moment.
-    let mut before = Report { trial: trial.clone(), entries: Vec::new(), of_sweep: None };
+    let mut before = Report { entries: Vec::new(), of_sweep: None, ..report.clone() };
     before.trial.history.events.truncate(upto);
     let mut out = timeline(&before, layout);
     let time = text::time(last.at);

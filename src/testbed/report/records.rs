@@ -1,11 +1,10 @@
 //! Collects from the model what happened to each record of a partition. Both `log_table` and `picture` display this.
 
-use retrial_guarantees::lost_records;
 use retrial_history::{
     ClientEvent, EventId, GroupSetup, LoggedRecord, NodeName, PositionReason, RecordId,
     TransactionOutcome, TransactionResult,
 };
-use retrial_model::{END, FinalLog, Model, SeenRecord};
+use retrial_model::{END, FinalLog, Model, SeenRecord, StoredRecord};
 use retrial_plan::{EffectKind, Guarantee};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
@@ -26,15 +25,23 @@ pub(super) struct Records<'a> {
     /// For each transactional offset: the outcome of its transaction, and the offset of the marker (its own, for a
     /// marker).
     pub transactions: SortedMap<Offset, (Transaction, Offset)>,
-    /// The first acknowledgement at each offset, with its record.
-    pub acked: SortedMap<Offset, (EventId, &'a RecordId)>,
-    /// Acknowledged records that are missing at the end.
+    /// The acknowledgements at each offset, in order. After a loss an offset is used again.
+    pub acked: SortedMap<Offset, Vec<Acknowledgement<'a>>>,
+    /// The offsets of acknowledged records that are missing at the end.
     pub lost: SortedSet<Offset>,
     /// Records that are duplicates, or follow a later record of the same producer.
     pub late: SortedSet<Offset>,
     /// Records named by a violation, other than a premature commit, which by itself loses nothing.
     pub named: SortedSet<Offset>,
     pub readers: Vec<Reader<'a>>,
+}
+
+/// What a producer was told about one record.
+#[derive(Clone, Copy)]
+pub(super) struct Acknowledgement<'a> {
+    pub event: EventId,
+    pub record: &'a RecordId,
+    pub is_lost: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,9 +73,7 @@ pub(super) fn partitions<'a>(report: &Report, model: &Model<'a>) -> Vec<Records<
     let all = model.partitions.all().map(|(partition, _)| partition);
     let all: SortedSet<&TopicPartition> = all.chain(model.logs.keys().copied()).collect();
     let own = all.into_iter().filter(|partition| !partition.topic.as_str().starts_with("__"));
-    let mut lost = lost_records(model);
-    let all = own.map(|it| Records::new(report, model, it, lost.remove(it).unwrap_or_default()));
-    let mut all: Vec<Records> = all.collect();
+    let mut all = Vec::from_iter(own.map(|partition| Records::new(report, model, partition)));
     let topics = &report.trial.plan.topics;
     all.sort_by_key(|it| topics.get_index_of(it.partition.topic.as_str()).unwrap_or(usize::MAX));
     for (group, setup) in &model.history.setup.groups {
@@ -97,12 +102,7 @@ pub(super) fn named(
 }
 
 impl<'a> Records<'a> {
-    fn new(
-        report: &Report,
-        model: &Model<'a>,
-        partition: &TopicPartition,
-        lost: SortedSet<Offset>,
-    ) -> Self {
+    fn new(report: &Report, model: &Model<'a>, partition: &TopicPartition) -> Self {
         let log = model.logs.get(partition).copied();
         let mut end = log.map_or(0, |log| log.end.0);
         let mut nodes: Vec<NodeName> = Vec::new();
@@ -115,11 +115,14 @@ impl<'a> Records<'a> {
                 }
             }
         }
-        let mut acked = SortedMap::new();
+        let (mut acked, mut lost) = (SortedMap::<_, Vec<_>>::new(), SortedSet::new());
         for ack in
             model.acked.iter().filter(|it| it.partition == partition && it.offset >= Offset(0))
         {
-            acked.entry(ack.offset).or_insert((ack.event, ack.record));
+            let is_lost = model.stored.of(ack).is_some_and(StoredRecord::is_lost);
+            let own = Acknowledgement { event: ack.event, record: ack.record, is_lost };
+            acked.entry(ack.offset).or_default().push(own);
+            lost.extend(is_lost.then_some(ack.offset));
         }
         Records {
             partition: partition.clone(),
@@ -135,6 +138,11 @@ impl<'a> Records<'a> {
             }),
             readers: Vec::new(),
         }
+    }
+
+    /// Returns the acknowledged records that were lost at this offset.
+    pub(crate) fn lost_at(&self, offset: Offset) -> impl Iterator<Item = &'a RecordId> {
+        self.acked.get(&offset).into_iter().flatten().filter(|it| it.is_lost).map(|it| it.record)
     }
 
     /// Returns the records of the log at the end.

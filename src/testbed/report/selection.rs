@@ -3,6 +3,8 @@
 use std::ops::RangeInclusive;
 
 use indexmap::IndexMap;
+use retrial_history::EventId;
+use retrial_model::END;
 use retrial_plan::{Expectation, Guarantee, Plan, RecordAt};
 use retrial_types::SortedSet;
 use retrial_verdicts::{ExpectationResult, GuaranteeResult, Problem, Trial, Verdict, Violation};
@@ -28,6 +30,8 @@ pub struct Report {
     pub(crate) entries: Vec<ReportedVerdict>,
     /// The seeds of the run from which the trial is shown, if they fail together, and why.
     pub(crate) of_sweep: Option<(RangeInclusive<u64>, Vec<Problem>)>,
+    /// The narration is shown only before this event. After it, a lesson no longer goes as it was written.
+    pub narration_end: EventId,
 }
 
 /// The verdict of one guarantee on one group, topic or producer.
@@ -52,7 +56,17 @@ impl Report {
 
     /// Like [`Self::new`], for a trial whose guarantees have all been checked already.
     pub fn with(trial: Trial, findings: &[GuaranteeResult]) -> Self {
-        Report { entries: entries(&trial, findings), trial, of_sweep: None }
+        Report { entries: entries(&trial, findings), trial, of_sweep: None, narration_end: END }
+    }
+
+    /// True if the narration applies at least to the beginning, and so do a lesson's question and summary.
+    pub fn begins_as_written(&self) -> bool {
+        self.narration_end > EventId(0)
+    }
+
+    /// True if the narration applies to the end, and so does a lesson's conclusion.
+    pub fn ends_as_written(&self) -> bool {
+        self.narration_end == END
     }
 
     /// True if the trial has passed, and so has the run from which it is shown.

@@ -1,7 +1,7 @@
 //! Summarises a trial in plain language: `14 orders were lost.`
 
 use retrial_plan::{Guarantee, RecordAt, Subject};
-use retrial_types::SortedSet;
+use retrial_types::{SortedMap, SortedSet};
 use retrial_verdicts::{TrialEnd, Violation};
 
 use super::selection::{Report, ReportedVerdict};
@@ -58,56 +58,36 @@ pub fn summarise(report: &Report) -> Vec<String> {
     sentences
 }
 
-/// Returns the three delivery semantics by name, each with the worst of its verdicts: `violated`, `unknown` or `holds`. One that had
-/// nothing to check is unknown.
-pub(crate) fn semantics(report: &Report) -> [(&'static str, &'static str); 3] {
-    use Guarantee::*;
-    let worst = |guarantees: &[Guarantee]| {
-        // A repetition that leaves one effect is what exactly-once means.
-        let first = report.entries.iter().find(|entry| {
-            guarantees.contains(&entry.guarantee)
-                && !(entry.guarantee == ProcessedAtMostOnce
-                    && has_single_effects(report, &entry.of))
-        });
-        // The entries begin with the violated ones, and end with those that hold.
-        match first {
-            Some(entry) if entry.holds() => "holds",
-            Some(entry) if !entry.is_unknown() => "violated",
-            _ => "unknown",
-        }
-    };
-    [
-        ("at least once", worst(&[AckedRecordsSurvive, ProcessedAtLeastOnce, EffectAtLeastOnce])),
-        ("at most once", worst(&[NoDuplicateAppend, ProcessedAtMostOnce, EffectAtMostOnce])),
-        ("in order", worst(&[PartitionOrder, KeyOrder, EffectsInKeyOrder])),
-    ]
-}
-
-/// Describes what happened to the affected records, or else the first violated guarantee.
+/// Describes what happened to the affected records, or else the first violated guarantee. What the scenario does not allow comes
+/// before what it tolerates.
 fn violated(report: &Report) -> Vec<String> {
-    let of_requests = report.entries.iter().filter(|entry| {
+    let is_unmet =
+        |entry: &ReportedVerdict| entry.expectation_result(&report.trial).is_some_and(|it| !it.met);
+    let has_harm = |entry: &ReportedVerdict| {
+        matches!(entry.guarantee, Guarantee::ProcessedExactlyOnce | Guarantee::EffectExactlyOnce)
+            || HARMS.iter().any(|(guarantees, _)| guarantees.contains(&entry.guarantee))
+    };
+    let named = report.entries.iter().filter(|entry| {
         let is_stalled = |it: &Violation| !it.records.is_empty() && it.stalled == it.records;
-        entry.guarantee.subjects().contains(&Subject::Caller)
+        let is_of_requests = entry.guarantee.subjects().contains(&Subject::Caller)
+            && entry.violations().iter().any(|it| it.records.is_empty());
+        (is_of_requests || (is_unmet(entry) && !has_harm(entry)))
             && !entry.violations().iter().all(is_stalled)
     });
-    let mut sentences: Vec<String> = of_requests.map(in_words).collect();
-    for (guarantees, harm) in HARMS {
+    let mut sentences = Vec::from_iter(named.map(in_words));
+    let mut harms = HARMS;
+    harms.sort_by_key(|(guarantees, _)| {
+        !report.entries.iter().any(|entry| guarantees.contains(&entry.guarantee) && is_unmet(entry))
+    });
+    for (guarantees, harm) in harms {
         let harmed = report.violations().filter(|(entry, _)| guarantees.contains(&entry.guarantee));
-        let (mut records, mut stalled) = (SortedSet::new(), SortedSet::new());
-        for (_, violation) in harmed {
-            let waiting: SortedSet<&RecordAt> = violation.stalled.iter().collect();
-            records.extend(violation.records.iter().filter(|record| !waiting.contains(record)));
-            stalled.extend(waiting);
-        }
-        for (records, harm) in [(records, harm), (stalled, "stalled in the log")] {
+        let [gone, stalled] = harmed_records(harmed.map(|(_, violation)| violation));
+        for (records, harm) in [(gone, harm), (stalled, "stalled in the log")] {
             sentences
                 .extend((!records.is_empty()).then(|| format!("{} {harm}.", subject(&records))));
         }
     }
-    let mut repeating = report.entries.iter().filter(|entry| {
-        entry.guarantee == Guarantee::ProcessedAtMostOnce && !entry.violations().is_empty()
-    });
-    if repeating.clone().count() > 0 && repeating.all(|it| has_single_effects(report, &it.of)) {
+    if repeats_only_work(report) {
         sentences.push("No effect was duplicated.".to_owned());
     }
     if let Some((entry, _)) = report.violations().next().filter(|_| sentences.is_empty()) {
@@ -116,7 +96,53 @@ fn violated(report: &Report) -> Vec<String> {
     sentences
 }
 
-fn in_words(ReportedVerdict { guarantee, of, .. }: &ReportedVerdict) -> String {
+/// What tells one record from another.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Identity<'a> {
+    /// Its producer and its number, whichever attempt has sent it.
+    Sent(&'a str, u64),
+    /// The place of a record that has no id.
+    At(&'a RecordAt),
+}
+
+/// The topic of each record.
+type Harmed<'a> = SortedMap<Identity<'a>, &'a str>;
+
+/// Returns the records of the violations: those that do not wait in the log, and those that do.
+fn harmed_records<'a>(violations: impl Iterator<Item = &'a Violation>) -> [Harmed<'a>; 2] {
+    let mut all = [Harmed::new(), Harmed::new()];
+    for violation in violations {
+        let stalled = SortedSet::from_iter(&violation.stalled);
+        let known = violation.identities.iter().filter_map(|(record, place)| {
+            Some((Identity::Sent(&record.producer, record.number), place.as_ref()?))
+        });
+        let places = SortedSet::from_iter(known.clone().map(|(_, place)| place));
+        let unknown = violation.records.iter().filter(|place| !places.contains(place));
+        for (identity, place) in known.chain(unknown.map(|place| (Identity::At(place), place))) {
+            all[usize::from(stalled.contains(&place))]
+                .insert(identity, place.partition.topic.as_str());
+        }
+    }
+    all
+}
+
+/// True if records were processed twice, but only by groups whose effects were not duplicated.
+pub(crate) fn repeats_only_work(report: &Report) -> bool {
+    let mut repeating = report.entries.iter().filter(|entry| {
+        entry.guarantee == Guarantee::ProcessedAtMostOnce && !entry.violations().is_empty()
+    });
+    repeating.clone().count() > 0 && repeating.all(|it| has_single_effects(report, &it.of))
+}
+
+/// Returns the number of records whose sends have failed; `None` if that is not all that went wrong.
+fn failed_sends(violations: &[Violation]) -> Option<usize> {
+    let records = violations.iter().flat_map(|violation| &violation.identities);
+    let records =
+        SortedSet::from_iter(records.map(|(record, _)| (&record.producer, record.number)));
+    violations.iter().all(|violation| !violation.identities.is_empty()).then(|| records.len())
+}
+
+fn in_words(entry @ ReportedVerdict { guarantee, of, .. }: &ReportedVerdict) -> String {
     match guarantee {
         Guarantee::PartitionOrder => format!("Records of {of} were written out of order."),
         Guarantee::KeyOrder => {
@@ -132,7 +158,11 @@ fn in_words(ReportedVerdict { guarantee, of, .. }: &ReportedVerdict) -> String {
             format!("A rebalance of {of} stopped partitions that did not move.")
         }
         Guarantee::TopicOrder => format!("Records reached {of} out of order."),
-        Guarantee::WritesAccepted => format!("Not every write of {of} succeeded."),
+        Guarantee::WritesAccepted => match failed_sends(entry.violations()) {
+            Some(1) => format!("One send of {of} was not acknowledged."),
+            Some(count) => format!("{count} sends of {of} were not acknowledged."),
+            None => format!("Not every write of {of} succeeded."),
+        },
         Guarantee::ReadCommitted => format!("Uncommitted records reached {of}."),
         Guarantee::NoCommitPassesUnprocessed => {
             format!("A commit of {of} covered records that were not processed yet.")
@@ -147,8 +177,8 @@ fn has_single_effects(report: &Report, group: &str) -> bool {
 }
 
 /// Returns `14 orders were`, `One of the orders was` or `3 records of audit-log were`.
-fn subject(records: &SortedSet<&RecordAt>) -> String {
-    let topics: SortedSet<&str> = records.iter().map(|it| it.partition.topic.as_str()).collect();
+fn subject(records: &Harmed<'_>) -> String {
+    let topics: SortedSet<&str> = records.values().copied().collect();
     let Some(topic) = topics.first().filter(|_| topics.len() == 1) else {
         return format!("{} records were", records.len());
     };

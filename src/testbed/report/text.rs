@@ -48,6 +48,12 @@ pub(super) fn state(state: MachineState) -> &'static str {
     }
 }
 
+/// Describes an expectation: `key-order of orders: holds`.
+pub fn expectation(expectation: &Expectation) -> String {
+    let (subject, of) = subject(expectation);
+    format!("{subject} of {of}: {}", expected(expectation))
+}
+
 /// Whether offsets are written with their partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Naming {

@@ -365,11 +365,19 @@ fn chain(why: &[Evidence], history: &History, layout: &Layout, out: &mut String)
 
 /// Returns other reasons why a trial fails: steps that never fired, its problems, an early end.
 pub(super) fn other_failures(trial: &Trial) -> impl Iterator<Item = String> {
-    let unfired = trial.unfired.iter().map(|unfired| {
+    unfired(trial).chain(trial.problems.iter().map(ToString::to_string)).chain(end(trial))
+}
+
+/// Returns those reasons without the problems.
+pub fn interruptions(trial: &Trial) -> impl Iterator<Item = String> {
+    unfired(trial).chain(end(trial))
+}
+
+fn unfired(trial: &Trial) -> impl Iterator<Item = String> {
+    trial.unfired.iter().map(|unfired| {
         let step = trial.plan.steps[unfired.step].name(unfired.step);
         format!("step {step} never fired: {}", unfired.progress)
-    });
-    unfired.chain(trial.problems.iter().map(ToString::to_string)).chain(end(trial))
+    })
 }
 
 /// Returns the reason why the trial ended early.

@@ -1,8 +1,8 @@
 //! Chooses the offsets that a table shows: all of a short log, and of a long one those where something changes.
 
 /// A log with at most this many offsets is shown in full.
-const SHORT: i64 = 26;
-/// The maximum number of offsets in a table.
+const SHORT: i64 = 40;
+/// The maximum number of offsets that a longer log shows.
 const MAX_COLUMNS: usize = 26;
 /// How many offsets to show on either side of a change; the first value that fits is used.
 const AROUND: [i64; 5] = [6, 4, 3, 2, 1];

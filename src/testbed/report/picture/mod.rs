@@ -8,13 +8,18 @@
 //! | `columns` | chooses the offsets that a table shows |
 //! | `partition`, `producer` | query the model for the rows of a table after an event |
 //! | `paint` | records each change of a row |
-//! | `stories` | follows one record from its send to the commits past it |
+//! | `stories`, `episode` | follows one record from its send to the commits past it |
+//! | `causes` | adds the faults that have lost or repeated a record to its story |
+//! | `order` | the order in which each group has processed the records |
 //! | `scenes` | chooses the key moments, which the HTML page steps through |
 //!
 //! The terminal (`moment`) and the HTML page render the same tables.
 
+mod causes;
 mod cells;
 mod columns;
+mod episode;
+mod order;
 mod paint;
 mod partition;
 mod producer;
@@ -22,7 +27,9 @@ mod scenes;
 mod stories;
 mod tables;
 
+pub(crate) use causes::Causes;
 pub use cells::Cell;
+pub(crate) use order::processing_order;
 pub use paint::picture;
 pub(crate) use stories::story;
 pub use tables::{Change, Picture, Row, Table};

@@ -20,7 +20,7 @@ use super::{
 pub fn picture(report: &Report, max_tables: usize) -> Picture {
     let trial = &report.trial;
     let model = Model::of(&trial.history);
-    let mut scenes = scenes(report);
+    let scenes = scenes(report);
     let mut partitions = partitions(report, &model);
     let omitted = partitions.len().saturating_sub(max_tables);
     if omitted > 0 {
@@ -49,7 +49,7 @@ pub fn picture(report: &Report, max_tables: usize) -> Picture {
             picture.producers.push(record.producer.clone());
         }
     }
-    picture.opens = opening_scene(trial, &mut scenes, &picture);
+    picture.opens = opening_scene(trial, &scenes, &picture);
     picture.scenes = scenes;
     picture
 }
@@ -79,14 +79,20 @@ impl Picture {
 
 /// True if the event may change the table of the partition.
 fn concerns(event: &Event, partition: &TopicPartition) -> bool {
-    use GroupChange::{Generation, OffsetsCommitted, Reconciling};
+    use GroupChange::{Generation, OffsetsCommitted, OffsetsRemoved, Reconciling};
     use LogChange::{Cleaned, StartMoved};
     use MachineEvent::{Crashed, Healed};
     use ProgramEvent::{Effect, Observed, Polled, Processed, SendEnded, Sent};
     match &event.kind {
         EventKind::Machine(change) => !matches!(change, Healed { .. } | Crashed { .. }),
         EventKind::Group { change, .. } => {
-            matches!(change, Generation { .. } | Reconciling { .. } | OffsetsCommitted { .. })
+            matches!(
+                change,
+                Generation { .. }
+                    | Reconciling { .. }
+                    | OffsetsCommitted { .. }
+                    | OffsetsRemoved { .. }
+            )
         }
         // A sent record may be the effect of a record in another topic, and work on a retry topic counts for the
         // original record.

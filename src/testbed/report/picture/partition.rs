@@ -1,6 +1,6 @@
 //! The table of a partition after any event: a row for each replica, and for each group that reads it.
 
-use retrial_history::{EventId, EventKind, NodeName, RecordId};
+use retrial_history::{EventId, EventKind, GroupChange, NodeName, RecordId};
 use retrial_model::{END, Model, PartitionTimeline, ReplicaLog, Timeline};
 use retrial_plan::Guarantee;
 use retrial_types::{Offset, SortedMap};
@@ -18,8 +18,10 @@ pub(super) struct PartitionTable<'a> {
     keys: Option<SortedMap<Offset, String>>,
     /// Offsets at which replicas differ, with the event that made them differ.
     differing: SortedMap<Offset, EventId>,
-    /// For each lost record, the event since which the leader's log has lacked it.
-    lost_since: SortedMap<Offset, EventId>,
+    /// The number of rows of acknowledged records: none without a loss, and else one for each use of an offset.
+    acked_rows: usize,
+    /// For the acknowledgement of each lost record, the event since which the leader's log has lacked it.
+    lost_since: SortedMap<EventId, EventId>,
     work: Vec<Work<'a>>,
     /// The events that may change the other rows, in order.
     log_events: Vec<EventId>,
@@ -55,6 +57,8 @@ struct Work<'a> {
     times: &'a Times,
     /// Records that the group should have handled and never did, with the event after which it no longer could.
     missed: SortedMap<Offset, EventId>,
+    /// The events at which the coordinator has deleted the group's committed offset.
+    removals: Vec<EventId>,
 }
 
 impl Work<'_> {
@@ -66,7 +70,7 @@ impl Work<'_> {
         columns: &[Option<i64>],
     ) -> Vec<EventId> {
         let (name, partition) = (self.reader.group, &records.partition);
-        let mut events = Vec::new();
+        let mut events = self.removals.clone();
         for offset in columns.iter().flatten().map(|offset| Offset(*offset)) {
             let times = [self.times, &self.reader.delivered].map(|times| times.get(&offset));
             events.extend(times.into_iter().flatten().flatten().chain(self.missed.get(&offset)));
@@ -85,6 +89,8 @@ impl Work<'_> {
             events.extend(commits.map(|(event, _)| event));
             events.extend(group.assignments.changes().iter().map(|(event, _)| event));
         }
+        let machines = self.reader.setup.members.iter().filter_map(|it| model.machines.get(it));
+        events.extend(machines.flat_map(Timeline::changes).map(|(event, _)| event));
         events
     }
 }
@@ -131,14 +137,15 @@ impl<'a> PartitionTable<'a> {
             let texts = texts.map(|text| text.cloned().unwrap_or_default()).collect();
             rows.push(RowHead { texts, ..RowHead::new("", "key") });
         });
-        if !records.lost.is_empty() {
-            rows.push(RowHead::new("", "acknowledged"));
-        }
+        let uses = records.acked.values().map(Vec::len).max();
+        let acked_rows = uses.filter(|_| !records.lost.is_empty()).unwrap_or(0);
+        rows.extend(vec![RowHead::new("", "acknowledged"); acked_rows]);
         rows.extend(work.iter().map(|row| RowHead::new(row.reader.group, row.what)));
-        let lost_since = records.lost.iter().filter_map(|offset| {
-            let (acked, _) = *records.acked.get(offset)?;
-            let state = model.partitions.at(partition, acked);
-            Some((*offset, loss(state, *offset, acked).unwrap_or(last)))
+        let lost_since = records.acked.iter().flat_map(|(offset, all)| {
+            all.iter().filter(|acked| acked.is_lost).map(|acked| {
+                let state = model.partitions.at(partition, acked.event);
+                (acked.event, loss(state, *offset, acked.event).unwrap_or(last))
+            })
         });
         let group_events = work.iter().enumerate().flat_map(|(row, work)| {
             work.events(model, records, &columns).into_iter().map(move |event| (event, row))
@@ -152,8 +159,7 @@ impl<'a> PartitionTable<'a> {
             EventKind::Program(_) | EventKind::Client(_) | EventKind::Group { .. } => false,
             _ => event.kind.partition() == Some(partition),
         });
-        let acked =
-            records.acked.values().map(|(event, _)| event).filter(|_| !records.lost.is_empty());
+        let acked = records.acked.values().flatten().map(|it| &it.event).filter(|_| acked_rows > 0);
         let marked = differing.values().chain(lost_since.values()).chain(acked).copied();
         let mut log_events: Vec<_> = of_log.map(|event| event.id).chain(marked).collect();
         log_events.sort_unstable();
@@ -162,6 +168,7 @@ impl<'a> PartitionTable<'a> {
             group_events,
             table: Table { name: partition.to_string(), columns, rows },
             differing,
+            acked_rows,
             lost_since,
             model,
             records,
@@ -238,8 +245,8 @@ impl<'a> PartitionTable<'a> {
                 false => (Cell::Empty, None),
             }));
         }
-        if !self.records.lost.is_empty() {
-            rows.push(self.row(|offset| self.acknowledged(event, offset)));
+        for row in 0..self.acked_rows {
+            rows.push(self.row(|offset| self.acknowledged(event, offset, row)));
         }
         rows
     }
@@ -248,16 +255,13 @@ impl<'a> PartitionTable<'a> {
         self.table.row(|offset| cell(Offset(offset)))
     }
 
-    fn acknowledged(&self, event: EventId, offset: Offset) -> (Cell, Option<&'a RecordId>) {
-        let (acked, record) = self.records.acked.get(&offset).copied().unzip();
-        let cell = if self.lost_since.get(&offset).is_some_and(|since| *since <= event) {
-            Cell::Lost
-        } else if acked.is_some_and(|acked| acked <= event) {
-            Cell::Acked
-        } else {
-            Cell::Empty
+    fn acknowledged(&self, event: EventId, at: Offset, row: usize) -> (Cell, Option<&'a RecordId>) {
+        let acked = self.records.acked.get(&at).and_then(|all| all.get(row));
+        let Some(acked) = acked.filter(|acked| acked.event <= event) else {
+            return (Cell::Empty, None);
         };
-        (cell, record)
+        let is_lost = self.lost_since.get(&acked.event).is_some_and(|since| *since <= event);
+        (if is_lost { Cell::Lost } else { Cell::Acked }, Some(acked.record))
     }
 
     /// Returns the record that a replica has at an offset after an event, or else the last one that any replica had there.
@@ -373,15 +377,27 @@ impl<'a> PartitionTable<'a> {
         });
         let partition = &self.records.partition;
         let group = self.model.groups.get(reader.group);
-        let committed = group.and_then(|it| Some(it.commits.get(partition)?.at(event)?.offset.0));
+        let commits =
+            group.and_then(|it| it.commits.get(partition)).map_or(&[][..], Timeline::changes);
+        let commit = commits[..commits.partition_point(|(at, _)| *at <= event)].last();
+        let commit =
+            commit.filter(|(at, _)| !work.removals.iter().any(|it| (*at..=event).contains(it)));
+        let committed = commit.map(|(_, commit)| commit.offset.0);
         let assignment = group.and_then(|group| group.assignments.at(event));
         let mut owners = assignment.into_iter().flat_map(|it| it.revoking.iter().chain(&it.owners));
-        // The name of a sole member adds nothing to the name of its group.
-        let owner = owners.find(|(it, _)| it == partition && reader.setup.members.len() > 1);
-        let notes = owner.map(|(_, owner)| owner.to_string()).into_iter();
-        let notes = notes.chain(committed.map(|offset| format!("committed offset {offset}")));
+        let sole = reader.setup.members.first().filter(|_| reader.setup.members.len() == 1);
+        let owner = owners.find(|(it, _)| it == partition).map(|(_, owner)| owner).or(sole);
+        let state = owner.and_then(|owner| self.model.machines.get(owner)?.at(event));
+        let fault = state.map(|it| text::state(*it)).filter(|it| ["down", "paused"].contains(it));
+        let owner = owner.and_then(|owner| match fault {
+            Some(fault) => Some(format!("{owner} is {fault}")),
+            // The name of a sole member adds nothing to the name of its group.
+            None => sole.is_none().then(|| owner.to_string()),
+        });
+        let notes =
+            owner.into_iter().chain(committed.map(|offset| format!("committed offset {offset}")));
         let notes: Vec<String> = notes.filter(|_| is_first && !reader.setup.reader).collect();
-        Row { note: notes.join(", "), committed, ..row }
+        Row { note: notes.join(", "), committed, is_up: fault.is_none(), ..row }
     }
 }
 
@@ -398,6 +414,10 @@ fn work<'a>(
         let named = named(report, &records.partition, |entry| entry.of == reader.group);
         let expected =
             if reader.is_certain && !reader.setup.reader { &reader.expected } else { &named };
+        let removals = model.events_of_group(reader.group, ..).filter(|event| {
+            matches!(&event.kind, EventKind::Group { change: GroupChange::OffsetsRemoved { partitions, .. }, .. } if partitions.contains(&records.partition))
+        });
+        let removals = Vec::from_iter(removals.map(|event| event.id));
         for (what, times) in
             [("processed", Some(&reader.processed)), ("effects", reader.effects.as_ref())]
         {
@@ -407,7 +427,13 @@ fn work<'a>(
             let missed = missed.filter(|_| reader.setup.shows_work);
             let missed = missed
                 .map(|it| (*it, passed(model, reader.group, &records.partition, *it).min(last)));
-            rows.push(Work { reader, what, times, missed: missed.collect() });
+            rows.push(Work {
+                reader,
+                what,
+                times,
+                missed: missed.collect(),
+                removals: removals.clone(),
+            });
         }
     }
     rows

@@ -1,15 +1,17 @@
 //! Chooses the key moments of a trial, and the one at which the HTML page opens.
 
-use retrial_history::{Event, EventId, EventKind, LogChange, Loss, MachineEvent, TrialEvent};
-use retrial_types::SortedMap;
+use retrial_history::{
+    Event, EventId, EventKind, LogChange, Loss, MachineEvent, ProgramEvent, TrialEvent,
+};
+use retrial_model::END;
+use retrial_plan::RecordAt;
+use retrial_types::{SortedMap, SortedSet};
 use retrial_verdicts::{Trial, TrialEnd, Violation};
 
 use super::super::{Report, verdicts};
 use super::tables::{Picture, Scene};
 
-/// A scene extends this far past its event, in nanoseconds, so that messages in flight arrive.
-const SETTLES: u64 = 10_000_000;
-/// A step's narration also covers the evidence that follows within this time, in nanoseconds.
+/// Evidence that follows a narration within this time, in nanoseconds, would only repeat it.
 const SOON: u64 = 1_000_000_000;
 
 /// Returns the violation that the scenes show: one of an unmet expectation, or else an expected one, or else the first.
@@ -21,56 +23,39 @@ fn shown(report: &Report) -> Option<&Violation> {
     first.map(|(_, violation)| violation)
 }
 
-/// The narration of a step (its `say` text), while it still covers new events.
-struct Narration {
-    step: EventId,
-    /// The last event that it explains.
-    upto: EventId,
-    caption: String,
-}
-
 /// Returns the scenes of a trial in order.
 ///
-/// The first is the start and the last is the end. Between them are the narrations, each placed at the last event that
-/// it covers, and the evidence that no narration covers.
+/// The first is the start and the last is the end. Between them is the narration, each text at the event of its step, and then
+/// the evidence that comes after all narration. A trial without narration also has a scene for each step.
 pub(super) fn scenes(report: &Report) -> Vec<Scene> {
     let trial = &report.trial;
     let events = &trial.history.events;
-    let steps = events.iter().filter(|it| matches!(it.kind.trial(), Some(TrialEvent::Step { .. })));
-    let last_step = steps.map(|event| event.id).next_back();
-    let is_narrated = events.iter().any(|event| narration(trial, event).is_some());
-    let evidence = evidence(trial, shown(report));
-    let mut collected: Vec<Scene> = Vec::new();
-    let mut open: Option<Narration> = None;
-    for event in events {
-        if let Some(TrialEvent::Step { step, .. }) = event.kind.trial() {
-            collected.extend(open.take().map(|open| open.scene(events, SETTLES)));
-            if let Some(caption) = narration(trial, event) {
-                open = Some(Narration { step: event.id, upto: event.id, caption });
-            } else if !is_narrated {
-                collected.push(Scene::of(event.id, trial.plan.steps[*step].action.to_string()));
-            }
-        }
-        let Some(caption) = evidence.get(&event.id) else { continue };
-        if let Some(open) = &mut open
-            && (Some(open.step) == last_step || event.at - trial.history.event(open.step).at < SOON)
-        {
-            open.upto = event.id;
-        } else {
-            collected.extend(open.take().map(|open| open.scene(events, SETTLES)));
-            collected.push(Scene::of(event.id, (*caption).to_owned()));
-        }
-    }
-    // If it covers no evidence, the last narration applies to the rest of the phase.
-    collected.extend(open.map(|open| {
-        let explains = evidence.contains_key(&open.upto);
-        open.scene(events, if explains { SETTLES } else { u64::MAX })
+    let steps = events.iter().filter_map(|event| match event.kind.trial()? {
+        TrialEvent::Step { step, .. } => Some((event.id, &trial.plan.steps[*step])),
+        _ => None,
+    });
+    let told = steps.clone().filter(|(event, _)| *event < report.narration_end);
+    let mut middle = Vec::from_iter(told.filter_map(|(event, step)| {
+        let caption = Vec::from_iter(step.say.as_ref()?.split_whitespace()).join(" ");
+        Some(Scene { event: with_effects(events, event), caption, is_narration: true })
     }));
-    let start = start(events);
+    let before_narration = middle.first().map(|scene| EventId(scene.event.0.saturating_sub(1)));
+    let start = start(events).min(before_narration.unwrap_or(END));
+    let told_until = middle.last().map(|scene| trial.history.event(scene.event).at + SOON);
+    let untold = steps.filter(|(event, step)| {
+        (before_narration.is_none() || *event >= report.narration_end) && !step.is_narration()
+    });
+    let untold = untold.map(|(event, step)| (with_effects(events, event), step.action.to_string()));
+    let mut others = SortedMap::from_iter(untold);
+    others.extend(evidence(trial, shown(report)));
+    let others = others.into_iter().filter(|(event, _)| {
+        let is_told = told_until.is_some_and(|until| trial.history.event(*event).at <= until);
+        *event > start && (!is_told || *event >= report.narration_end)
+    });
+    middle.extend(others.map(|(event, caption)| Scene::of(event, caption)));
     let last = events.last().map_or(EventId(0), |event| event.id);
     let mut scenes = vec![Scene::of(start, String::new())];
-    scenes.extend(collected.into_iter().filter(|scene| scene.event > start && scene.event < last));
-    scenes.dedup_by_key(|scene| scene.event);
+    scenes.extend(middle.into_iter().filter(|scene| scene.event < last));
     scenes.push(Scene::of(last, verdicts::end(trial).unwrap_or_default()));
     scenes
 }
@@ -78,14 +63,6 @@ pub(super) fn scenes(report: &Report) -> Vec<Scene> {
 impl Scene {
     fn of(event: EventId, caption: String) -> Self {
         Scene { event, caption, is_narration: false }
-    }
-}
-
-impl Narration {
-    /// Returns its scene, extended by `within` nanoseconds after the last event that it covers.
-    fn scene(self, events: &[Event], within: u64) -> Scene {
-        let event = settled(events, self.upto, within);
-        Scene { event, caption: self.caption, is_narration: true }
     }
 }
 
@@ -100,77 +77,63 @@ fn start(events: &[Event]) -> EventId {
     first.map_or(EventId(0), |event| event.id)
 }
 
-/// Returns the events that prove a violation, except the testbed's own, which come after the run.
-fn evidence<'a>(trial: &Trial, violation: Option<&'a Violation>) -> SortedMap<EventId, &'a str> {
-    let links = violation.into_iter().flat_map(|violation| &violation.why);
-    let of_machines = links.filter(|link| &*trial.history.event(link.event).node != "trial");
-    of_machines.map(|link| (link.event, &*link.says)).collect()
+/// Returns the events that prove a violation with their captions, except the testbed's own, which come after the run.
+fn evidence(trial: &Trial, violation: Option<&Violation>) -> Vec<(EventId, String)> {
+    let Some(violation) = violation else { return Vec::new() };
+    let events = &trial.history.events;
+    let links =
+        violation.why.iter().filter(|link| &*trial.history.event(link.event).node != "trial");
+    links.map(|link| (end_of_batch(events, link.event, violation), link.says.to_string())).collect()
 }
 
-/// Returns the last event within `within` nanoseconds of `from`, stopping before the next step or phase.
-fn settled(events: &[Event], from: EventId, within: u64) -> EventId {
-    let first = &events[from.0 as usize];
-    let mut last = from;
-    for event in &events[from.0 as usize + 1..] {
-        let is_next =
-            matches!(event.kind.trial(), Some(TrialEvent::Step { .. } | TrialEvent::Phase { .. }));
-        if is_next || event.at - first.at > within {
-            break;
+/// Evidence names all the records that a member has processed in a row, at the first of them. Returns the event of the last.
+fn end_of_batch(events: &[Event], first: EventId, violation: &Violation) -> EventId {
+    let place = |event: &Event| match event.kind.program()? {
+        ProgramEvent::Processed { partition, offset, .. } => {
+            Some(RecordAt { partition: partition.clone(), offset: *offset })
         }
-        last = event.id;
+        _ => None,
+    };
+    let events = &events[first.0 as usize..];
+    let mut open = SortedSet::from_iter(violation.records.iter().cloned());
+    if !place(&events[0]).is_some_and(|place| open.contains(&place)) {
+        return first;
     }
-    last
+    let own = events.iter().filter(|event| event.node == events[0].node);
+    let batch = own.take_while(|event| !event.kind.is_stop());
+    let done = batch.filter(|event| place(event).is_some_and(|place| open.remove(&place)));
+    done.last().map_or(first, |event| event.id)
 }
 
-/// Returns the narration of a step event, on one line.
-fn narration(trial: &Trial, event: &Event) -> Option<String> {
-    let Some(TrialEvent::Step { step, .. }) = event.kind.trial() else { return None };
-    let say = trial.plan.steps[*step].say.as_ref()?;
-    Some(say.split_whitespace().collect::<Vec<_>>().join(" "))
+/// Returns the last event that a step has brought about at once, such as the stop of a machine.
+fn with_effects(events: &[Event], step: EventId) -> EventId {
+    let rest = &events[step.0 as usize + 1..];
+    let effects = rest
+        .iter()
+        .take_while(|event| event.at == events[step.0 as usize].at && event.kind.trial().is_none());
+    effects.last().map_or(step, |event| event.id)
 }
 
-/// Returns the index of the opening scene: the first that shows damage, moved to the event at which the damage is
-/// complete. Without damage, it is the first scene after a fault, or else the last before the end.
-pub(super) fn opening_scene(trial: &Trial, scenes: &mut [Scene], picture: &Picture) -> usize {
+/// Returns the index of the opening scene: the first that shows the most damage, and the end only if no other shows any.
+/// Without damage, it is the first scene after a fault, or else the last before the end.
+pub(super) fn opening_scene(trial: &Trial, scenes: &[Scene], picture: &Picture) -> usize {
     let last = scenes.len() - 1;
     if trial.end != TrialEnd::Finished || last == 1 {
         return last;
     }
     let damage = damage(picture);
-    for index in 1..last {
-        let next = scenes[index + 1].event;
-        if let Some(event) = damaged(trial, &scenes[index], next, &damage) {
-            scenes[index].event = event;
-            return index;
-        }
+    let cells = |index: &usize| {
+        let before = damage.partition_point(|(event, _)| *event <= scenes[*index].event);
+        damage[..before].last().map_or(0, |(_, cells)| *cells)
+    };
+    let most = (1..last).rev().max_by_key(cells);
+    if let Some(index) = most.into_iter().chain([last]).find(|index| cells(index) > 0) {
+        return index;
     }
     let fault = trial.history.events.iter().find(|event| is_fault(&event.kind));
-    let after = fault.and_then(|fault| scenes.iter().position(|scene| scene.event > fault.id));
+    let after = fault
+        .and_then(|fault| scenes.iter().position(|it| trial.history.event(it.event).at > fault.at));
     after.filter(|index| (1..last).contains(index)).unwrap_or(last - 1)
-}
-
-/// Returns the event at which a scene shows the most damage; `None` if it shows none.
-fn damaged(
-    trial: &Trial,
-    scene: &Scene,
-    next: EventId,
-    damage: &[(EventId, usize)],
-) -> Option<EventId> {
-    let before = damage.iter().take_while(|(event, _)| *event <= scene.event).last();
-    let mut most = before.map_or(0, |(_, cells)| *cells);
-    // Unlike a narration, a piece of evidence does not describe later events.
-    if most == 0 && !scene.is_narration {
-        return None;
-    }
-    let mut done = scene.event;
-    let soon = trial.history.event(scene.event).at + SOON;
-    for (event, cells) in damage.iter().filter(|(event, _)| (scene.event..next).contains(event)) {
-        if *cells > most && trial.history.event(*event).at <= soon {
-            most = *cells;
-            done = *event;
-        }
-    }
-    (most > 0).then_some(done)
 }
 
 fn is_fault(kind: &EventKind) -> bool {

@@ -1,35 +1,13 @@
 //! Follows one record from its send to the commits past it.
 
-use retrial_history::{EventId, NodeName, RecordId, TransactionOutcome};
-use retrial_model::{END, Fate, Model, PartitionTimeline, StoredRecord};
+use retrial_history::{
+    EventId, EventKind, NodeName, RecordId, TransactionChange, TransactionOutcome,
+};
+use retrial_model::{END, Fate, Model, PartitionTimeline, StoredRecord, Transaction};
 use retrial_types::{Offset, TopicPartition};
 
-/// One thing that happened to a record.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Episode {
-    /// When it happened. Its machine is the subject of the text.
-    pub event: EventId,
-    /// A sentence that a page can translate. `{0}` is the machine, and `{1}` the detail.
-    pub text: &'static str,
-    /// A key, a place or an offset.
-    pub detail: String,
-    /// The machine from which the record has just arrived.
-    pub from: Option<NodeName>,
-}
-
-impl Episode {
-    fn new(event: EventId, text: &'static str) -> Self {
-        Episode { event, text, detail: String::new(), from: None }
-    }
-
-    fn with(self, detail: impl ToString) -> Self {
-        Episode { detail: detail.to_string(), ..self }
-    }
-
-    fn arriving(self, from: Option<&NodeName>) -> Self {
-        Episode { from: from.cloned(), ..self }
-    }
-}
+use super::causes::{Causes, describe};
+use super::episode::Episode;
 
 /// Returns the events at which a replica's log grew past an offset.
 fn writes(timeline: &PartitionTimeline, node: &NodeName, offset: Offset) -> Vec<EventId> {
@@ -65,7 +43,7 @@ pub(super) fn held<'m, 'a>(
 }
 
 /// Returns what happened to a record, in order.
-pub(crate) fn story(model: &Model<'_>, record: &RecordId) -> Vec<Episode> {
+pub(crate) fn story(model: &Model<'_>, causes: &Causes<'_>, record: &RecordId) -> Vec<Episode> {
     let sent = model.sent(record);
     let mut all = Vec::from_iter(sent.map(|sent| match model.key_of(record) {
         Some(key) => Episode::new(sent, "{0} sends it, with the key {1}").with(key),
@@ -87,7 +65,8 @@ pub(crate) fn story(model: &Model<'_>, record: &RecordId) -> Vec<Episode> {
         add_replicas(model, copy, &mut all);
         add_groups(model, copy, &mut all);
     }
-    all.sort_by_key(|episode| episode.event);
+    all.extend(causes.of(record, &all));
+    all.sort_by_key(|episode| (episode.event, !episode.is_cause));
     all.dedup();
     all
 }
@@ -106,8 +85,13 @@ fn add_replicas(model: &Model<'_>, copy: &StoredRecord<'_>, all: &mut Vec<Episod
     let mut marks = timeline.committed.during(copy.since..copy.fate.loss().unwrap_or(END)).iter();
     let passed = marks.find(|(_, high_watermark)| *high_watermark > copy.offset);
     all.extend(passed.map(|(event, _)| Episode::new(*event, "the high watermark passes it")));
-    let transaction = model.transactions.of_record(copy.id).map(|own| own.last_event);
-    all.extend(match (transaction, copy.outcome) {
+    let transaction = model.transactions.of_record(copy.id);
+    // If its process has died, that is why the transaction is aborted later.
+    let is_aborted = copy.outcome == Some(TransactionOutcome::Aborted);
+    let last = transaction.filter(|_| is_aborted).map(|own| model.history.event(own.last_event));
+    all.extend(last.and_then(describe));
+    let end = transaction.map(|own| decision(model, own).unwrap_or(own.last_event));
+    all.extend(match (end, copy.outcome) {
         (Some(end), Some(TransactionOutcome::Committed)) => {
             Some(Episode::new(end, "its transaction is committed"))
         }
@@ -125,6 +109,18 @@ fn add_replicas(model: &Model<'_>, copy: &StoredRecord<'_>, all: &mut Vec<Episod
         }
         Fate::Destroyed(event) => Some(Episode::new(event, "it is lost: it is corrupted")),
     });
+}
+
+/// Returns the event at which the coordinator has decided the transaction.
+fn decision(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
+    let mut later = model.history.events[transaction.begun.0 as usize..].iter();
+    let decided = later.find(|event| match &event.kind {
+        EventKind::Transaction { transactional_id, change: TransactionChange::Decided { .. } } => {
+            **transactional_id == *transaction.transactional_id
+        }
+        _ => false,
+    });
+    decided.map(|event| event.id)
 }
 
 fn add_groups(model: &Model<'_>, copy: &StoredRecord<'_>, all: &mut Vec<Episode>) {

@@ -127,6 +127,6 @@ pub struct Scene {
     pub event: EventId,
     /// A step's narration or a piece of evidence. Empty at the start, and at the end of a trial that finished.
     pub caption: String,
-    /// True for a narration, which may also describe later events.
+    /// True for the text of a step's `say`.
     pub is_narration: bool,
 }

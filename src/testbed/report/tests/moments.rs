@@ -33,7 +33,7 @@ fn opening(trial: &Trial) -> (String, String) {
 #[test]
 fn a_page_opens_where_the_group_has_passed_its_lost_records() {
     let (says, processed) = opening(&lesson());
-    assert!(says.starts_with("The replacement asks for the committed offset"), "{says}");
+    assert!(says.ends_with("started orders-0 at the committed offset, 5"), "{says}");
     assert_eq!(processed, "11mmm     ", "0 and 1 are done, 2 to 4 are lost, the others come next");
 }
 
@@ -43,9 +43,8 @@ fn a_record_is_lost_only_when_nobody_will_process_it() {
     let events = picture.scenes.iter().map(|scene| scene.event);
     let rows: Vec<_> =
         events.map(|at| row(&picture, at, "orders-0", "billing processed")).collect();
-    // The first record, the poll, the commit, the crash, the restart, and the end.
-    let expected =
-        ["          ", "ddddd     ", "ddddd     ", "11ddd     ", "11mmm     ", "11mmm11111"];
+    // The first record, the crash, the restart, the new position, and the end.
+    let expected = ["          ", "11ddd     ", "11ddd     ", "11mmm     ", "11mmm11111"];
     assert_eq!(rows, expected);
 }
 

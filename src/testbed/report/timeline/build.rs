@@ -18,7 +18,7 @@ use retrial_verdicts::{Trial, TrialEnd};
 
 use super::super::layout::Tone;
 use super::super::text::{self, Naming};
-use super::line::{Status, TimelineEntry, Weight};
+use super::line::{NOTE, Status, TimelineEntry, Weight};
 use super::merge::{ActionKind, Rounds, Sends};
 use super::replicas::{Links, Replicas, TimelineChange, led_by};
 use super::steps::{coalesce, step_effects};
@@ -29,9 +29,13 @@ const SETTLING: u64 = 1_000_000_000;
 /// The number of partitions whose state is shown below a line.
 const MAX_PARTITION_STATES: usize = 3;
 
-/// Returns the timeline's lines, ordered by their first events.
-pub(super) fn lines(trial: &Trial, timelines: &Timelines) -> Vec<TimelineEntry> {
-    let mut writer = TimelineWriter::new(trial, timelines);
+/// Returns the timeline's lines, ordered by their first events. Those before `narration_end` have their narration.
+pub(super) fn lines(
+    trial: &Trial,
+    timelines: &Timelines,
+    narration_end: EventId,
+) -> Vec<TimelineEntry> {
+    let mut writer = TimelineWriter::new(trial, timelines, narration_end);
     for event in &trial.history.events {
         writer.on_event(event);
     }
@@ -49,6 +53,7 @@ struct TimelineWriter<'a> {
     trial: &'a Trial,
     timelines: &'a Timelines,
     naming: Naming,
+    narration_end: EventId,
     /// The event that shows a step's effect, and the step's index.
     step_of_effect: SortedMap<EventId, usize>,
     /// Steps whose effect another event shows.
@@ -71,7 +76,7 @@ struct TimelineWriter<'a> {
 }
 
 impl<'a> TimelineWriter<'a> {
-    fn new(trial: &'a Trial, timelines: &'a Timelines) -> Self {
+    fn new(trial: &'a Trial, timelines: &'a Timelines, narration_end: EventId) -> Self {
         let partitions: u32 =
             trial.history.setup.topics.values().map(|topic| topic.partitions).sum();
         let (step_of_effect, effect_of_step) = step_effects(trial);
@@ -79,6 +84,7 @@ impl<'a> TimelineWriter<'a> {
             trial,
             timelines,
             naming: if partitions == 1 { Naming::OffsetsOnly } else { Naming::Full },
+            narration_end,
             step_of_effect,
             effect_of_step,
             sends: SortedMap::new(),
@@ -131,7 +137,8 @@ impl<'a> TimelineWriter<'a> {
         if let Some(&index) = self.step_of_effect.get(&line.first) {
             let step = &self.trial.plan.steps[index];
             line.step = step.id.clone();
-            line.say = step.say.as_deref().map(Arc::from);
+            line.say =
+                step.say.as_deref().filter(|_| line.first < self.narration_end).map(Arc::from);
             line = line.notable();
         }
         self.lines.push(line);
@@ -215,6 +222,7 @@ impl<'a> TimelineWriter<'a> {
 
     fn on_step(&mut self, event: &Event, step: usize, say: &Option<Arc<str>>) {
         let step = &self.trial.plan.steps[step];
+        let say = say.clone().filter(|_| event.id < self.narration_end);
         // A note without text only marks a time for other steps to refer to.
         if self.effect_of_step.contains_key(&event.id)
             || (step.action == Action::Note && say.is_none())
@@ -222,15 +230,11 @@ impl<'a> TimelineWriter<'a> {
             return;
         }
         let line = match &step.action {
-            Action::Note => line(event, "note", ""),
+            Action::Note => line(event, NOTE, ""),
             action => line(event, "!", action),
         };
         self.flush_all(None);
-        self.lines.push(TimelineEntry {
-            step: step.id.clone(),
-            say: say.clone(),
-            ..line.notable()
-        });
+        self.lines.push(TimelineEntry { step: step.id.clone(), say, ..line.notable() });
     }
 
     /// Returns `None` if the change needs no new visible line.

@@ -6,6 +6,9 @@ use retrial_history::{EventId, NodeName};
 
 use super::super::layout::Tone;
 
+/// The word of a line that has only narration.
+pub(super) const NOTE: &str = "note";
+
 /// The state of a machine, as seen from outside.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Status {

@@ -86,7 +86,11 @@ impl Sends {
     ) {
         if let Some((first, at)) = self.begin {
             // Without sends, these acknowledge records that were sent before the last interruption.
-            let word = if self.sent.is_empty() { "is acked" } else { "sends" };
+            let word = match (self.sent.is_empty(), unacked) {
+                (false, _) => "sends",
+                (true, false) => "is acked",
+                (true, true) => "has sent",
+            };
             let line = TimelineEntry::new(first, at, node, word, self.text(unacked));
             lines.push(line.until(self.until));
         }
@@ -109,14 +113,16 @@ impl Sends {
 
     fn text(&self, unacked: bool) -> String {
         let by = text::time(self.acked_until);
-        let acked = if unacked {
-            "no acknowledgement requested".to_owned()
-        } else if self.sent.is_empty() {
+        let acked = if self.sent.is_empty() {
             return format!("{} by {by}", text::count(self.acked, "record"));
+        } else if unacked {
+            "no acknowledgement requested".to_owned()
         } else if self.acked == 0 {
             "none acknowledged yet".to_owned()
         } else if self.acked == self.sent.values().sum::<usize>() {
             format!("all acknowledged by {by}")
+        } else if self.acked > self.sent.values().sum::<usize>() {
+            format!("with earlier ones, {} acknowledged by {by}", self.acked)
         } else {
             format!("{} acknowledged by {by}", self.acked)
         };

@@ -10,7 +10,7 @@ use retrial_verdicts::Trial;
 use super::super::layout::{Tone, pad, width_of, wrap};
 use super::super::{Layout, Report, text};
 use super::fold::{choose, merge_bursts};
-use super::line::{Status, TimelineEntry, Weight};
+use super::line::{NOTE, Status, TimelineEntry, Weight};
 
 /// The width of the time column, including padding.
 const TIME: usize = 13;
@@ -66,10 +66,11 @@ impl Line {
     }
 }
 
-/// Returns all lines of the timeline, in order.
-pub fn timeline_lines(trial: &Trial, timelines: &Timelines) -> Vec<Line> {
-    let lines = merge_bursts(super::build::lines(trial, timelines));
-    let visible = lines.into_iter().filter(|line| line.weight != Weight::Silent);
+/// Returns all lines of the timeline, in order, but for those that have only narration.
+pub fn timeline_lines(report: &Report, timelines: &Timelines) -> Vec<Line> {
+    let lines = merge_bursts(super::build::lines(&report.trial, timelines, report.narration_end));
+    let visible =
+        lines.into_iter().filter(|line| line.weight != Weight::Silent && line.word != NOTE);
     visible
         .map(|line| Line {
             event: line.first,
@@ -90,11 +91,8 @@ pub fn timeline(report: &Report, layout: &Layout) -> String {
 
 /// Like [`timeline`], for a trial whose timelines exist already.
 pub(crate) fn timeline_of(report: &Report, timelines: &Timelines, layout: &Layout) -> String {
-    layout.finish(lay_out(
-        report,
-        &merge_bursts(super::build::lines(&report.trial, timelines)),
-        layout,
-    ))
+    let lines = super::build::lines(&report.trial, timelines, report.narration_end);
+    layout.finish(lay_out(report, &merge_bursts(lines), layout))
 }
 
 fn lay_out(report: &Report, lines: &[TimelineEntry], layout: &Layout) -> String {

@@ -31,7 +31,7 @@ const MAX_RUNS_BYTES: usize = 8 << 20;
 pub fn check_page(report: &CheckReport, runs: &[(Report, Vec<Message>)]) -> String {
     let runs = runs.iter().zip(&report.findings).map(|((report, messages), finding)| {
         let shown = PageRun { report, origin: &Origin::default(), about: None, messages };
-        excerpt(run::data(&shown, &str::to_owned), finding.violation.as_deref())
+        excerpt(run::data(&shown, None), finding.violation.as_deref())
     });
     let runs = within(MAX_RUNS_BYTES, runs);
     let mut shown = json!(report);

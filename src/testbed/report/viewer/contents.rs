@@ -2,6 +2,7 @@
 
 use super::language::Catalogue;
 use super::page::{Link, escaped, links};
+use super::translator::Translator;
 
 /// A lesson or an exercise in the table of contents.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +21,8 @@ pub struct Entry<'a> {
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub struct Section<'a> {
+    /// The anchor of its heading.
+    pub id: &'a str,
     pub heading: &'a str,
     pub about: &'a str,
     pub entries: Vec<Entry<'a>>,
@@ -47,7 +50,8 @@ pub fn contents(sections: &[Section], beside: &[Link], language: Option<&Catalog
             [section.heading, section.about].map(|text| translate_escaped(text, language));
         let entries: String = section.entries.iter().map(|entry| item(entry, language)).collect();
         items.push_str(&format!(
-            "<h2>{heading}</h2>\n<p>{about}</p>\n<ul class=\"contents\">\n{entries}</ul>\n"
+            "<h2 id=\"{}\">{heading}</h2>\n<p>{about}</p>\n<ul class=\"contents\">\n{entries}</ul>\n",
+            section.id
         ));
     }
     format!(
@@ -67,7 +71,7 @@ pub fn contents(sections: &[Section], beside: &[Link], language: Option<&Catalog
 
 /// Translates the text and escapes it for HTML. Backticks mark code.
 fn translate_escaped(text: &str, language: Option<&Catalogue>) -> String {
-    let text = escaped(&language.map_or(text.to_owned(), |language| language.translate(text)));
+    let text = escaped(&Translator::new(language).translate(text));
     let parts = text.split('`').enumerate();
     parts
         .map(

@@ -1,17 +1,18 @@
-//! Translates the texts of a page.
+//! The texts of a page in another language.
 //!
-//! The texts of a lesson, the labels of the page, its headline and the stories of records are translated. Events, verdicts and
-//! evidence stay in English, as in the terminal.
+//! A text is found by its English form, as in gettext. An entry with `{}` is a pattern for the sentences that Retrial composes,
+//! which `translator` applies.
 
 use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
-use indexmap::IndexMap;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// The page's own texts in Chinese.
-const CHINESE: &str = include_str!("chinese.toml");
+/// The texts of the scripts, and those that Retrial composes.
+const CHINESE_PAGE: &str = include_str!("chinese/page.toml");
+const CHINESE_TEXTS: &str = include_str!("chinese/texts.toml");
 
 /// The texts of a page in another language.
 #[derive(Debug)]
@@ -20,18 +21,26 @@ pub struct Catalogue {
     pub code: &'static str,
     /// The texts of the page's scripts, which look them up themselves.
     pub(super) page: Map<String, Value>,
-    /// All other texts, by their English ones.
     texts: HashMap<String, String>,
-    /// The sentences with `{}` for a number or a name, in the order in which they are tried. A translation has `{0}`, `{1}`.
-    sentences: IndexMap<String, String>,
+    /// The patterns by their longest word, which any text that matches has too.
+    patterns: HashMap<String, Vec<Pattern>>,
     missing: RefCell<BTreeSet<String>>,
 }
 
-#[derive(Deserialize)]
-struct File {
-    page: Map<String, Value>,
-    labels: HashMap<String, String>,
-    sentences: IndexMap<String, String>,
+/// A sentence with gaps.
+#[derive(Debug)]
+pub(super) struct Pattern {
+    /// The English text before, between and after its gaps.
+    pub parts: Vec<String>,
+    /// It has `{0}`, `{1}` and so on for the gaps.
+    pub translation: String,
+}
+
+impl Pattern {
+    /// True if it has only the punctuation between phrases.
+    pub(super) fn joins(&self) -> bool {
+        self.parts.iter().flat_map(|part| part.chars()).all(|sign| " ,;:.()".contains(sign))
+    }
 }
 
 /// The texts of lessons, from the `chinese.toml` in their directory.
@@ -47,19 +56,36 @@ struct Text {
 }
 
 impl Catalogue {
-    /// Returns the built-in Chinese catalogue of the page's own texts.
+    /// Returns the built-in Chinese catalogue of Retrial's own texts.
     pub fn chinese() -> Self {
-        let File { page, labels, sentences } =
-            toml::from_str(CHINESE).expect("the file is a part of the program");
-        Catalogue { code: "zh", page, texts: labels, sentences, missing: RefCell::default() }
+        const BUILT_IN: &str = "the file is a part of the program";
+        let mut catalogue = Catalogue {
+            code: "zh",
+            page: toml::from_str(CHINESE_PAGE).expect(BUILT_IN),
+            texts: HashMap::new(),
+            patterns: HashMap::new(),
+            missing: RefCell::default(),
+        };
+        let texts: HashMap<String, String> = toml::from_str(CHINESE_TEXTS).expect(BUILT_IN);
+        texts.into_iter().for_each(|(english, chinese)| catalogue.insert(english, chinese));
+        catalogue
     }
 
     /// Adds the lesson texts from a TOML document. Fails if it is malformed.
     pub fn add(&mut self, file: &str) -> Result<(), toml::de::Error> {
         let Texts { text } = toml::from_str(file)?;
-        let texts = text.into_iter().map(|text| (plain(&text.en), text.zh.trim().to_owned()));
-        self.texts.extend(texts);
+        text.into_iter().for_each(|it| self.insert(plain(&it.en), it.zh.trim().to_owned()));
         Ok(())
+    }
+
+    fn insert(&mut self, english: String, translation: String) {
+        if english.contains("{}") {
+            let word = words(&english).max_by_key(|word| word.len()).unwrap_or_default();
+            let parts = english.split("{}").map(str::to_owned).collect();
+            self.patterns.entry(word.to_owned()).or_default().push(Pattern { parts, translation });
+        } else {
+            self.texts.insert(english, translation);
+        }
     }
 
     /// Returns the texts that were looked up and have no translation.
@@ -67,60 +93,31 @@ impl Catalogue {
         self.missing.borrow().iter().cloned().collect()
     }
 
-    /// Translates the text, or returns it unchanged.
-    pub(super) fn translate(&self, text: &str) -> String {
-        let text = plain(text);
-        let translated = self.texts.get(&text).cloned().or_else(|| self.sentence(&text));
-        if translated.is_none() && text.contains(char::is_alphabetic) {
-            self.missing.borrow_mut().insert(text.clone());
-        }
-        translated.unwrap_or(text)
+    pub(super) fn note_missing(&self, text: &str) {
+        self.missing.borrow_mut().insert(text.to_owned());
     }
 
-    /// Translates a text that matches one of the sentences, in which each `{}` stands for one word.
-    fn sentence(&self, text: &str) -> Option<String> {
-        let words = Vec::from_iter(text.strip_suffix('.')?.split(' '));
-        self.sentences.iter().find_map(|(english, translation)| {
-            let pattern = Vec::from_iter(english.trim_end_matches('.').split(' '));
-            let pairs = pattern.iter().zip(&words);
-            let is_match = pattern.len() == words.len()
-                && pairs.clone().all(|(expected, word)| *expected == "{}" || expected == word);
-            let values = pairs.filter(|(expected, _)| **expected == "{}").enumerate();
-            is_match.then(|| {
-                values.fold(translation.clone(), |text, (index, (_, word))| {
-                    text.replace(&format!("{{{index}}}"), word)
-                })
-            })
-        })
+    pub(super) fn get(&self, text: &str) -> Option<&str> {
+        self.texts.get(text).map(String::as_str)
     }
+
+    /// Returns the patterns that the text may match, the most specific first.
+    pub(super) fn candidates(&self, text: &str) -> Vec<&Pattern> {
+        let words = BTreeSet::from_iter(words(text).chain([""]));
+        let mut all =
+            Vec::from_iter(words.into_iter().filter_map(|it| self.patterns.get(it)).flatten());
+        all.sort_by_cached_key(|it| {
+            (Reverse(it.parts.iter().map(String::len).sum::<usize>()), &it.parts)
+        });
+        all
+    }
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_ascii_alphabetic())
 }
 
 /// Returns the text in one line.
-fn plain(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Catalogue;
-
-    #[test]
-    fn an_unknown_text_stays_and_is_noted() {
-        let mut catalogue = Catalogue::chinese();
-        assert_eq!(catalogue.translate("never heard of"), "never heard of");
-        assert_eq!(catalogue.missing(), ["never heard of"]);
-        catalogue
-            .add("[[text]]\nen = \"\"\"\nnever\nheard of {b1}\"\"\"\nzh = \"闻所未闻 {b1}\"")
-            .unwrap();
-        assert_eq!(catalogue.translate("never heard of {b1}"), "闻所未闻 {b1}");
-        assert!(catalogue.add("[[text]]").is_err());
-    }
-
-    #[test]
-    fn a_headline_keeps_its_numbers_and_names() {
-        assert_eq!(
-            Catalogue::chinese().translate("15 orders were lost."),
-            "orders 中有 15 条消息丢失了。"
-        );
-    }
+pub(super) fn plain(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::run::PageRun;
-use super::{language::Catalogue, run};
+use super::{language::Catalogue, run, translator::Translator};
 
 pub(super) const D3: &str = include_str!("libraries/d3.min.js");
 
@@ -24,11 +24,16 @@ const SCENARIO_MODULES: [(&str, &str); 2] =
     [("verdicts", include_str!("page/verdicts.mjs")), ("scenes", include_str!("page/scenes.mjs"))];
 
 /// The further modules of `retrial play`.
-const PLAY_MODULES: [(&str, &str); 5] = [
+const PLAY_MODULES: [(&str, &str); 10] = [
     ("session", include_str!("page/play/session.mjs")),
     ("player", include_str!("page/play/player.mjs")),
     ("stage", include_str!("page/play/stage.mjs")),
-    ("panel", include_str!("page/play/panel.mjs")),
+    ("logs", include_str!("page/play/logs.mjs")),
+    ("links", include_str!("page/play/links.mjs")),
+    ("lesson", include_str!("page/play/lesson.mjs")),
+    ("settings", include_str!("page/play/settings.mjs")),
+    ("file", include_str!("page/play/file.mjs")),
+    ("keys", include_str!("page/play/keys.mjs")),
     ("app", include_str!("page/play/app.mjs")),
 ];
 
@@ -43,6 +48,8 @@ pub struct Page<'a> {
     pub question: Option<Question<'a>>,
     /// Links above the title.
     pub links: &'a [Link<'a>],
+    /// The command that opens the next lesson, for a page without a link to it.
+    pub next_command: Option<&'a str>,
     /// `None` for English.
     pub language: Option<&'a Catalogue>,
 }
@@ -70,7 +77,8 @@ impl Page<'_> {
     /// Returns the page as an HTML file. The first trial is shown first.
     pub fn html(&self, trials: &[PageRun]) -> String {
         let runs: Vec<String> = trials.iter().map(|shown| self.run(shown)).collect();
-        let (title, head) = (self.translate(self.title), self.head());
+        let (title, mut head) = (self.translate(self.title), self.head());
+        head["words"] = json!(self.language.map(|language| &language.page));
         let data = format!("{{\"runs\":[{}],{}", runs.join(","), &head.to_string()[1..]);
         let code = self.language.map_or("en", |language| language.code);
         let translated: Vec<String> =
@@ -90,16 +98,8 @@ impl Page<'_> {
         )
     }
 
-    /// Returns the page of `retrial play`, which requests its runs. `file` has the name and the text of the scenario.
-    pub fn playground(&self, file: Value) -> String {
-        let mut data = self.head();
-        data["file"] = file;
-        let modules = [&MODULES[..], &SCENARIO_MODULES, &PLAY_MODULES].concat();
-        let style = include_str!("page/play/style.css");
-        document("en", "retrial play", "", &data.to_string(), D3, style, &modules)
-    }
-
-    fn head(&self) -> Value {
+    /// Returns the title, the summary, the question and the conclusion.
+    pub fn head(&self) -> Value {
         json!({
             "title": self.translate(self.title),
             "summary": self.summary.map(|text| self.translate(text)),
@@ -109,17 +109,25 @@ impl Page<'_> {
                 "options": question.options.iter().map(|text| self.translate(text)).collect::<Vec<_>>(),
                 "answer": question.answer,
             })),
-            "words": self.language.map(|language| &language.page),
+            "nextCommand": self.next_command,
         })
     }
 
     fn translate(&self, text: &str) -> String {
-        self.language.map_or_else(|| text.to_owned(), |language| language.translate(text))
+        Translator::new(self.language).translate(text)
     }
 
     fn run(&self, shown: &PageRun) -> String {
-        run::data(shown, &|text| self.translate(text)).to_string()
+        run::data(shown, self.language).to_string()
     }
+}
+
+/// Returns the page of `retrial play`, which requests its texts and its runs. `file` has the name and the text of the scenario.
+pub fn playground(file: &Value) -> String {
+    let data = json!({ "file": file, "chinese": Catalogue::chinese().page });
+    let modules = [&MODULES[..], &SCENARIO_MODULES, &PLAY_MODULES].concat();
+    let style = include_str!("page/play/style.css");
+    document("en", "retrial play", "", &data.to_string(), D3, style, &modules)
 }
 
 /// Assembles a page. `data` is JSON, and `style` follows the common style sheet. Of the `modules`, `app` is the entry point.
@@ -166,4 +174,30 @@ pub(super) fn links(links: &[Link]) -> String {
 
 pub(super) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_text_of_the_scripts_is_there_in_chinese_and_no_other() {
+        let app = [("app", include_str!("page/app.mjs"))];
+        let modules = [&MODULES[1..], &SCENARIO_MODULES, &PLAY_MODULES, &app].concat();
+        let mut used = Vec::new();
+        for (_, script) in modules {
+            for (at, call) in script.match_indices("t(\"") {
+                if !script[..at].ends_with(char::is_alphanumeric) {
+                    used.push(script[at + call.len()..].split('"').next().unwrap());
+                }
+            }
+        }
+        let known = Catalogue::chinese().page;
+        let missing = Vec::from_iter(used.iter().filter(|text| !known.contains_key(**text)));
+        let unused = Vec::from_iter(known.keys().filter(|text| !used.contains(&text.as_str())));
+        assert!(
+            missing.is_empty() && unused.is_empty(),
+            "missing {missing:#?}, unused {unused:#?}"
+        );
+    }
 }

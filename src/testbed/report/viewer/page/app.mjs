@@ -30,15 +30,15 @@ const Output = ({ run }) => {
 /** A second run for comparison, at its own key moment. */
 const Other = ({ other }) => html`<section class="other">
   <h2>${other.name}</h2>
-  <p>${other.about ?? data.summary}</p>
+  <p>${other.about}</p>
   <${Finding} run=${other} />
   <${Tables} run=${other} event=${keyMoment(other)} height=${innerHeight * 0.6} />
   <${Verdicts} run=${other} event=${-1} go=${() => {}} />
 </section>`;
 
-const HELP = [
-  "This is a recording of one run of a simulated Kafka cluster, not an illustration. Press → to go forward, ← to go back, and Home to go to the start.",
-  "Each partition has a row for each replica, and one for each group that reads it. A cell shows which record it holds; click it for the story of that record. Below the partitions is the timeline of the whole run, with a lane for each machine; idle periods are compressed. Click an event to go to it. Hold Shift and scroll to zoom the timeline, and drag to pan.",
+const help = () => [
+  t("This is a recording of one run of a simulated Kafka cluster, not an illustration. Press → to go forward, ← to go back, and Home to go to the start."),
+  t("Each partition has a row for each replica, and one for each group that reads it. A cell shows which record it holds; click it for the story of that record. Below the partitions is the timeline of the whole run, with a lane for each machine; idle periods are compressed. Click an event to go to it. Hold Shift and scroll to zoom the timeline, and drag to pan."),
 ];
 
 const App = () => {
@@ -102,7 +102,7 @@ const App = () => {
       ${output}
       <div class="about">
         ${run.about && html`<p>${run.about}</p>`}
-        <details><summary>${t("How to read this page")}</summary>${HELP.map((text) => html`<p key=${text}>${t(text)}</p>`)}</details>
+        <details><summary>${t("How to read this page")}</summary>${help().map((text) => html`<p key=${text}>${text}</p>`)}</details>
         ${runs.length > 1 &&
         html`<label>${t("Show another run below:")} <select value=${beside} onChange=${(it) => setBeside(+it.target.value)}>
           <option value="-1">${t("none")}</option>
@@ -111,7 +111,7 @@ const App = () => {
       </div>
       ${beside >= 0 && html`<${Other} other=${runs[beside]} />`}
       <footer>
-        <p>${t(run.result.escapes ? "To try again:" : "To reproduce this run:")} <code>${run.result.reproduce}</code></p>
+        <p>${run.result.escapes ? t("To try again:") : t("To reproduce this run:")} <code>${run.result.reproduce}</code></p>
         ${run.result.escapes?.map((why) => html`<p>${t("It cannot be repeated exactly: {}", why)}</p>`)}
         ${run.result.unsupported?.map((call) => html`<p>${call}</p>`)}
         ${run.result.stuck?.map((how) => html`<p>${how}</p>`)}

@@ -2,7 +2,7 @@
 
 export const data = JSON.parse(document.getElementById("data").textContent);
 
-/** Translates a text and fills its placeholders: `t("{} of {}", 1, 2)`. */
+/** Translates a text and fills its placeholders: `t("moment {} of {}", 1, 2)`. */
 export const t = (text, ...values) => {
   let next = 0;
   const value = (_, place) => values[place === "" ? next++ : +place];

@@ -10,6 +10,7 @@ export const RecordStory = ({ record, event, go, close }) => {
   useEffect(() => {
     const opener = document.activeElement;
     box.current.focus({ preventScroll: true });
+    box.current.scrollIntoView({ block: "nearest" });
     return () => opener?.focus({ preventScroll: true });
   }, [record.name]);
   return html`<section class="record" ref=${box} tabindex="-1" role="dialog" aria-label=${t("The story of {}", record.name)}
@@ -17,8 +18,8 @@ export const RecordStory = ({ record, event, go, close }) => {
     <h2>${t("The story of {}", record.name)} <button onClick=${close}>${t("close")}</button></h2>
     <ol>
       ${record.story.map(
-        ([id, at, text, machine, detail], index) => html`<li key=${index} class=${id > event ? "later" : ""}>
-          <button disabled=${!go} onClick=${() => go(id)}><time>${seconds(at)}</time> ${t(text, machine, detail)}</button>
+        ([id, at, text, , , isCause], index) => html`<li key=${index} class="${id > event ? "later" : ""} ${isCause ? "cause" : ""}">
+          <button disabled=${!go} onClick=${() => go(id)}><time>${seconds(at)}</time> ${text}</button>
         </li>`,
       )}
     </ol>

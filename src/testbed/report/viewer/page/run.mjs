@@ -40,7 +40,9 @@ export class Run {
       const now = this.now[index];
       const some = rows.flatMap(([of, what, kind, texts], place) => {
         const row = now.rows[place];
-        return row && (row.cells || row.note) ? [{ of, what, kind, texts, ...row }] : [];
+        // An offset has a further row for each time that it is used again.
+        if (kind === "acknowledged" && !/[^ ~]/.test(row?.cells ?? "")) return [];
+        return row && (row.cells || row.note || (kind === "log" && row.isUp)) ? [{ of, what, kind, texts, ...row }] : [];
       });
       const end = endOf(columns, some);
       return { name, columns: columns.slice(0, end), note: now.note, exists: now.exists, rows: some };

@@ -23,8 +23,7 @@ const useHeight = () => {
 };
 
 /** The lesson's question, shown before the result. */
-export const Question = ({ chosen, choose }) => {
-  const { ask, options, answer } = data.predict;
+export const Question = ({ predict: { ask, options, answer }, chosen, choose }) => {
   return html`<div class="question">
     <p>${ask}</p>
     <ol>
@@ -42,8 +41,9 @@ const textOf = (run, event, scene) => {
   const [at, says] = run.scenes[scene];
   const isLast = scene === run.scenes.length - 1;
   if (at !== event) return [run.says(event), ""];
-  if (scene === 0) return [run.about ?? data.summary ?? "", "summary"];
-  if (isLast) return [says || data.takeaway || t("The run has ended."), says ? "bad" : "takeaway"];
+  if (scene === 0) return [run.about ?? "", "summary"];
+  const takeaway = event < run.narrationEnd && data.takeaway;
+  if (isLast) return [says || takeaway || t("The run has ended."), says ? "bad" : "takeaway"];
   return [says, ""];
 };
 
@@ -53,7 +53,7 @@ const sizeOf = (text) => {
   return length < 130 ? "" : length < 230 ? "long" : "longer";
 };
 
-export const hasQuestion = (run) => Boolean(data.predict) && run.name === "base";
+export const hasQuestion = (run) => Boolean(data.predict) && run.name === "base" && run.narrationEnd > 0;
 
 /** True if the question takes the place of this event. */
 export const asksAt = (run, event) => hasQuestion(run) && event === run.scenes[0][0];
@@ -69,10 +69,11 @@ export const Scenes = ({ run, event, go, answer, setAnswer }) => {
   const [text, kind] = asks && !answer ? [t("What do you think?"), ""] : textOf(run, event, scene);
   return html`<section class="scene">
     ${!asks && html`<${Finding} run=${run} />`}
-    ${asks ? html`<${Question} chosen=${answer} choose=${setAnswer} />` : html`<${Tables} ...${{ run, event, go }} height=${height - AROUND} />`}
+    ${asks ? html`<${Question} predict=${data.predict} chosen=${answer} choose=${setAnswer} />` : html`<${Tables} ...${{ run, event, go }} hasOrders height=${height - AROUND} />`}
     <div class="foot">
       <p class="says ${kind} ${sizeOf(text)}" aria-live="polite">
         <time>${seconds(run.events[event][0])}</time> ${text}
+        ${scene === last && !NEXT && data.nextCommand && html`${" "}${t("Next:")} <code>${data.nextCommand}</code>`}
       </p>
       <div class="moves">
         <button class="back" disabled=${scene === 0 && isHere} onClick=${() => to(isHere ? scene - 1 : scene)}>

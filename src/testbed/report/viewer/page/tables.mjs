@@ -17,14 +17,14 @@ const classOf = (letter) => CLASSES[letter] ?? (isNumber(letter) ? "is-n" : `is-
 
 const signOf = (letter) => (isNumber(letter) ? `${letter}×` : (SIGNS[letter] ?? ""));
 
-const Cell = ({ letter, offset, text, record, meaning, isMark, isNamed, isChosen, choose }) => {
+const Cell = ({ letter, offset, text, record, meaning, isMark, isNamed, isChosen, isTabStop = true, choose }) => {
   const mark = isMark ? " mark" : "";
   if (letter === "~") return html`<td class="gap${mark}">⋯</td>`;
   const classes = `${classOf(letter)}${mark}${isNamed ? " named" : ""}${isChosen ? " chosen" : ""}`;
   if (!record) return html`<td class=${classes} title=${meaning}><i>${letter === "r" ? text : signOf(letter)}</i></td>`;
-  const title = `${record.name} @${offset}${meaning ? `: ${meaning}` : ""}`;
+  const title = `${record.name}${offset === undefined ? "" : ` @${offset}`}${meaning ? `: ${meaning}` : ""}`;
   return html`<td class=${classes}>
-    <button title=${title} aria-label=${title} onClick=${() => choose(record.name)}><b><small>${record.label[0]}</small>${record.label.slice(1)}</b><i>${signOf(letter)}</i></button>
+    <button tabindex=${isTabStop ? null : -1} title=${title} aria-label=${title} onClick=${() => choose(record.name)}><b><small>${record.label[0]}</small>${record.label.slice(1)}</b><i>${signOf(letter)}</i></button>
   </td>`;
 };
 
@@ -33,6 +33,24 @@ const USUAL = new Set(["log", "processed"]);
 
 const nameOf = ({ of, what, kind }) => (USUAL.has(kind) ? of : `${of} ${what}`.trim());
 
+/** The kinds of row that show the work of a group. It remains true while a member is down. */
+const OF_GROUPS = { processed: true, effects: true };
+
+/** The most records that an order shows. */
+const IN_ORDER = 54;
+
+/** The last records that a group has processed until `event`, in the order in which it has done so. */
+export const Order = ({ run, cells, event, isTabStop, chosen, choose }) => {
+  const done = cells.filter(([at]) => at <= event);
+  return html`<table class="strip order"><tbody><tr>
+    ${done.length > IN_ORDER && html`<td class="gap">⋯</td>`}
+    ${done.slice(-IN_ORDER).map(([at, index, letter]) => {
+      const record = run.records[index];
+      return html`<${Cell} key=${at} meaning=${run.meanings[letter]} isChosen=${record.name === chosen} ...${{ letter, record, isTabStop, choose }} />`;
+    })}
+  </tr></tbody></table>`;
+};
+
 /** The offsets above the rows of a partition. */
 export const Offsets = ({ columns }) => html`<tr class="offsets">
   <th scope="row">${t("offset")}</th>
@@ -40,16 +58,16 @@ export const Offsets = ({ columns }) => html`<tr class="offsets">
 </tr>`;
 
 /** One row of cells. `chosen` is the name of the record whose story is shown, and `choose` sets it. */
-export const Row = ({ run, row, name, columns, isNamed, chosen, choose }) => {
+export const Row = ({ run, row, name, columns, isNamed, isTabStop, chosen, choose }) => {
   const { cells, texts, note, isUp, committed, records } = row;
   const found = columns.findIndex((column) => column !== null && column >= committed);
   const mark = committed === null ? -1 : found < 0 ? columns.length : found;
-  return html`<tr class=${isUp ? "" : "down"}>
+  return html`<tr class=${isUp ? "" : row.kind in OF_GROUPS ? "stopped" : "down"}>
     <th scope="row">${name}</th>
     ${columns.map((offset, at) => {
       const record = run.records[records[at]];
       return html`<${Cell} key=${at} letter=${cells[at] ?? " "} text=${texts[at]} meaning=${run.meanings[cells[at]]} isMark=${at === mark}
-        isNamed=${row.kind !== "log" && isNamed?.(offset)} isChosen=${record && record.name === chosen} ...${{ offset, record, choose }} />`;
+        isNamed=${row.kind !== "log" && isNamed?.(offset)} isChosen=${record && record.name === chosen} ...${{ offset, record, isTabStop, choose }} />`;
     })}
     <td class="end${mark === columns.length ? " mark" : ""}"></td>
     <td class="note">${committed !== null && note ? html`<i class="bar"></i> ` : ""}${note}</td>
@@ -74,8 +92,9 @@ const Table = ({ run, table, named, chosen, choose }) => {
 };
 
 /** The legend of the cells that are currently visible. */
-export const Legend = ({ run: { meanings, leftOut, prefixes }, tables, named }) => {
-  const letters = tables.flatMap((table) => table.rows.flatMap((row) => [...row.cells]));
+export const Legend = ({ run: { meanings, leftOut, prefixes, orders }, tables, event, named }) => {
+  const ofOrders = orders.flatMap(([, cells]) => cells.filter(([at]) => at <= event).map(([, , letter]) => letter));
+  const letters = [...tables.flatMap((table) => table.rows.flatMap((row) => [...row.cells])), ...ofOrders];
   // All counts share one entry.
   const told = new Map(letters.filter((one) => meanings[one]).map((one) => [meanings[one], one]));
   return html`<p class="legend">
@@ -86,7 +105,7 @@ export const Legend = ({ run: { meanings, leftOut, prefixes }, tables, named }) 
   </p>`;
 };
 
-const [LARGEST, SMALLEST] = [130, 21];
+const [LARGEST, SMALLEST] = [130, 14];
 /** The spacing between two cells, and between two tables. */
 const [GAP, APART] = [3, 36];
 
@@ -127,11 +146,14 @@ const fit = (tables, width, height) => {
   return SMALLEST;
 };
 
+/** The height of the order of one group, in pixels. */
+const ORDER = 44;
+
 /** The part of a sheet of A4 that the tables get, in pixels. */
 const PAPER = [1010, 330];
 
 /** Shows tables as large as the space allows. `named` is a record to point out, such as `orders-2@3`. */
-export const Tables = ({ run, event, height, named, go }) => {
+export const Tables = ({ run, event, height, named, hasOrders, go }) => {
   const [chosen, choose] = useState(null);
   const record = run.records.find(({ name }) => name === chosen);
   const tables = run.after(event);
@@ -148,12 +170,16 @@ export const Tables = ({ run, event, height, named, go }) => {
       ["beforeprint", "afterprint"].forEach((type) => removeEventListener(type, print));
     };
   }, []);
+  const orders = run.orders.filter(([, cells]) => hasOrders && cells[0]?.[0] <= event);
   const room = isPrinted ? PAPER : [width, height];
-  const size = width ? fit(tables, ...room) : SMALLEST;
+  const size = width ? fit(tables, room[0], room[1] - orders.length * ORDER) : SMALLEST;
   return html`<div class="tables" ref=${place} style="--cell: ${size}px">
     ${tables.length ? "" : html`<p class="dim">${t("There is no topic yet.")}</p>`}
     ${tables.map((table) => html`<${Table} key=${table.name} ...${{ run, table, named, chosen, choose }} />`)}
-    <${Legend} ...${{ run, tables, named }} />
+    ${orders.map(([group, cells]) => html`<div key=${group} class="ordered">
+      <b>${t("{} processed in this order", group)}</b><${Order} ...${{ run, cells, event, chosen, choose }} />
+    </div>`)}
+    <${Legend} ...${{ run, tables, named }} event=${hasOrders ? event : -1} />
     ${record && html`<${RecordStory} ...${{ record, event, go }} close=${() => choose(null)} />`}
   </div>`;
 };

@@ -22,4 +22,4 @@ export const foldedScale = (times, end, width, most = KNOTS) => {
 };
 
 /** Returns a time in seconds, as the terminal shows it: `3.074s`. */
-export const seconds = (nanoseconds) => `${(nanoseconds / 1e9).toFixed(3)}s`;
+export const seconds = (nanoseconds) => `${(Math.floor(nanoseconds / MILLISECOND) / 1000).toFixed(3)}s`;

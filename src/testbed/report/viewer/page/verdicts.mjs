@@ -13,7 +13,7 @@ export const Finding = ({ run }) => {
 
 /** The violations of one cause. They are alike, so the first is shown and the others are counted. */
 const Cause = ({ violations: [violation, ...rest], isFolded, event, go }) => html`<details class="violation" open=${!isFolded}>
-  <summary>${violation.what}. <b>${t("Cause: {}", violation.cause)}</b></summary>
+  <summary>${t("{}.", violation.what)} <b>${t("Cause: {}", violation.cause)}</b></summary>
   <ol>
     ${violation.why.map(
       (why, index) =>
@@ -42,7 +42,7 @@ const Result = ({ one, earlier = [], event, go }) => {
   const causes = [...new Set(one.violations.map((violation) => violation.cause))];
   const isShown = (cause) => earlier.some((other) => other.violations.some((violation) => violation.cause === cause));
   return html`<li class=${tone}>
-    <b>${sign} ${one.guarantee ?? one.subject}</b> ${one.of}: ${one.actual}
+    <b>${sign} ${one.guarantee ?? one.subject}</b> ${t("{}: {}", one.of, one.actual)}
     ${expected && html` <span class=${one.met ? "dim" : "wrong"}>(${expected})</span>`}
     ${causes.map((cause) => {
       const violations = one.violations.filter((violation) => violation.cause === cause);

@@ -1,72 +1,128 @@
 // The text of the scenario, its history, and the requests to `retrial play`.
 
-import { useEffect, useRef, useState } from "preact";
-import { data } from "data";
+/** @import { Session, SessionState } from "./types.d.ts" */
+import { useEffect, useMemo, useState } from "preact";
+import { data, t } from "data";
 import { Run } from "run";
-
-const GONE = "retrial play has stopped.";
 
 /** The delay between the last keystroke and a run, in milliseconds. */
 const PAUSE = 700;
 
-/** Sends a request, which needs this header and the secret path of the page. Resolves to null if it fails. */
-const post = (path, body) =>
-  fetch(`.${path}`, { method: "POST", headers: { "X-Retrial": "play" }, body }).catch(() => null);
+/** Sends a request, which needs this header and the secret path of the page. Throws an error with a text for the student.
+ * @type {(path: string, body: object) => Promise<any>} */
+const post = async (path, body) => {
+  const request = { method: "POST", headers: { "X-Retrial": "play" }, body: JSON.stringify(body) };
+  const response = await fetch(path, request).catch(() => null);
+  if (!response) throw new Error(t("retrial play has stopped."));
+  if (!response.ok) throw new Error(await response.text());
+  return response.json();
+};
 
-/** Returns the state of the session with its actions. `shown` is the response for the last text that was valid. */
+/** @type {(chinese: boolean) => void} */
+const setLanguage = (chinese) => {
+  data.words = chinese ? data.chinese : null;
+  document.documentElement.lang = chinese ? "zh" : "en";
+};
+
+/** Returns the state at the start. The language is that of the address, or else that of the browser.
+ * @type {() => SessionState} */
+const initial = () => {
+  const chinese = (new URLSearchParams(location.search).get("lang") ?? navigator.language).startsWith("zh");
+  setLanguage(chinese);
+  const { text, exists } = data.file;
+  return { text, saved: text, exists, earlier: [], later: [], problems: [], isToml: true, chinese, isBusy: true, message: "" };
+};
+
+/** Returns the actions of a session, which pass each new state to `show`.
+ * @type {(state: SessionState, show: (state: SessionState) => void) => Omit<Session, keyof SessionState> & { start(): void }} */
+const actionsOf = (state, show) => {
+  let [queue, typing, asked] = [Promise.resolve(), 0, 0];
+  /** @type {(change: Partial<SessionState>) => void} */
+  const update = (change) => show((state = { ...state, ...change }));
+  /** Edits wait for each other, so that each applies to the text of the one before it. No run waits, and nothing waits for a run.
+   * @type {(task: () => Promise<void>) => void} */
+  const enqueue = (task) => void (queue = queue.then(() => task()).catch((error) => update({ isBusy: false, message: error.message })));
+
+  /** Asks for the run of the text, which also ends the run that was asked for before. */
+  const run = async (judge = false) => {
+    const own = (asked = Math.max(Date.now(), asked + 1));
+    const { text, seed, chinese } = state;
+    update({ isBusy: true });
+    const response = await post("run", { text, seed, judge, chinese, asked }).catch((error) => ({ message: error.message }));
+    if (own !== asked || text !== state.text) return;
+    if (!response.run) return update({ isBusy: false, message: response.message ?? state.message });
+    const shown = { run: /** @type {any} */ (new Run(response.run)), text, judged: response.judged };
+    update({ isBusy: false, shown, seed: response.judged?.seed ?? seed });
+  };
+  /** @type {(edit?: object | string) => Promise<void>} */
+  const inspect = async (edit) => {
+    const { text: sent, view: before, chinese } = state;
+    const keys = before?.controls.map(({ key }) => key);
+    const { text, problems, view, values } = await post("inspect", { text: sent, edit, keys, chinese });
+    // Typing has made the response obsolete, and will ask for another.
+    if (state.text !== sent) return;
+    const controls = before?.controls.map((control, index) => ({ ...control, value: values?.[index] ?? control.value })) ?? [];
+    const history = text === sent ? {} : { earlier: [...state.earlier, sent], later: [], message: "" };
+    update({ text, problems, view: view ?? (before && { ...before, controls }), isToml: values !== null, ...history });
+    void run();
+  };
+  /** @type {(text: string, history: Partial<SessionState>) => void} */
+  const replace = (text, history) => update({ text, isBusy: true, message: "", obstacle: undefined, ...history });
+  /** Moves the text from one list of the history to the other.
+   * @type {(from: "earlier" | "later", to: "earlier" | "later") => void} */
+  const travel = (from, to) =>
+    enqueue(async () => {
+      const text = state[from].at(-1);
+      if (text === undefined) return;
+      clearTimeout(typing);
+      typing = 0;
+      replace(text, { [from]: state[from].slice(0, -1), [to]: [...state[to], state.text] });
+      await inspect();
+    });
+
+  return {
+    start: () => enqueue(inspect),
+    edit: (edit) => {
+      update({ isBusy: true });
+      enqueue(() => inspect(edit));
+    },
+    type: (text) => {
+      replace(text, { earlier: typing ? state.earlier : [...state.earlier, state.text], later: [] });
+      clearTimeout(typing);
+      typing = window.setTimeout(() => {
+        typing = 0;
+        enqueue(inspect);
+      }, PAUSE);
+    },
+    undo: () => travel("earlier", "later"),
+    redo: () => travel("later", "earlier"),
+    save: (how, before) =>
+      enqueue(async () => {
+        const { text } = state;
+        const response = await post("save", { before: before ?? state.saved, text, how });
+        if (!response.name) return update({ obstacle: response, message: "" });
+        const saved = response.result === "saved" ? { saved: text, exists: true } : {};
+        update({ ...saved, obstacle: undefined, message: t("Saved as {}.", response.name) });
+      }),
+    load: (text) => {
+      replace(text, { saved: text, earlier: [...state.earlier, state.text], later: [] });
+      enqueue(inspect);
+    },
+    dismiss: () => update({ obstacle: undefined }),
+    judge: () => enqueue(async () => void run(true)),
+    switchLanguage: () => {
+      setLanguage(!state.chinese);
+      history.replaceState(null, "", `?lang=${document.documentElement.lang}`);
+      update({ chinese: !state.chinese, message: "" });
+      enqueue(inspect);
+    },
+  };
+};
+
+/** @type {() => Session} */
 export const useSession = () => {
-  const [state, setState] = useState({ text: data.file.text, saved: data.file.text, earlier: [], problems: [], isBusy: true });
-  // Requests wait for each other, so that each click applies to the text that the one before it has returned.
-  const { current: own } = useRef({ state, queue: Promise.resolve(), typing: null });
-  const update = (change) => setState((own.state = { ...own.state, ...change }));
-
-  const request = async (edit, seed) => {
-    const sent = own.state.text;
-    update({ isBusy: true, message: "" });
-    const response = await post("/run", JSON.stringify({ text: sent, edit, seed }));
-    if (!response?.ok && response?.status !== 422) return update({ isBusy: false, message: response ? await response.text() : GONE });
-    const { text, problems = [], ...shown } = await response.json();
-    // Typing has made the response obsolete, and has asked for another.
-    if (own.state.text !== sent) return;
-    const earlier = text === sent ? own.state.earlier : [...own.state.earlier, sent];
-    update({ text, earlier, problems, seed, isBusy: false, ...(response.ok && { shown: { ...shown, text, run: new Run(shown.run) } }) });
-  };
-  const enqueue = (task) => (own.queue = own.queue.then(task));
-  const run = (edit) => enqueue(() => request(edit, own.state.seed));
-  useEffect(() => void run(), []);
-
-  const type = (text) => {
-    update({ text, isBusy: true, earlier: own.typing ? own.state.earlier : [...own.state.earlier, own.state.text] });
-    clearTimeout(own.typing);
-    own.typing = setTimeout(() => {
-      own.typing = null;
-      run();
-    }, PAUSE);
-  };
-  const undo = () =>
-    enqueue(() => {
-      const { earlier, seed } = own.state;
-      if (earlier.length === 0) return;
-      update({ text: earlier.at(-1), earlier: earlier.slice(0, -1) });
-      return request(undefined, seed);
-    });
-  const save = () =>
-    enqueue(async () => {
-      const { saved, text } = own.state;
-      const response = await post("/save", JSON.stringify([saved, text]));
-      if (response?.ok) update({ saved: text, message: `Saved as ${data.file.name}.` });
-      else update({ message: response ? await response.text() : GONE });
-    });
-  /** Judges an exercise, and shows the run on which it fails. */
-  const judge = () =>
-    enqueue(async () => {
-      const { text } = own.state;
-      update({ judged: { text } });
-      const response = await post("/judge", text);
-      if (!response?.ok) return update({ judged: null, message: response ? await response.text() : GONE });
-      const result = await response.json();
-      if (result.failure !== null) await request(undefined, result.failure);
-      update({ judged: { text, ...result } });
-    });
-  return { ...state, edit: run, type, undo, save, judge };
+  const [state, setState] = useState(initial);
+  const actions = useMemo(() => actionsOf(state, setState), []);
+  useEffect(actions.start, []);
+  return { ...state, ...actions };
 };

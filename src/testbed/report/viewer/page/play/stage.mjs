@@ -1,208 +1,169 @@
 // The cluster at one moment: producers, brokers with their replicas, and the members of each group. A click on one injects a fault.
 
+/** @import { Box, Changes, Clock, Fault, Link, Machine, Run, State } from "./types.d.ts" */
 import { html, useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact";
-import { Legend, Offsets, Row } from "tables";
+import { t } from "data";
+import { Links, isServer, linksOf } from "links";
+import { Ledgers, Logs, commonColumns } from "logs";
+import { Legend, Offsets } from "tables";
+
+/** @typedef {Machine & { state: State }} Present */
 
 /** For how long a record is shown on its way, in the units of the time scale. */
 const FLIGHT = 4;
 /** The most records that are shown on one link. */
 const IN_FLIGHT = 6;
-/** The sizes of a cell, and the width that a row needs for its name and its note, in pixels. */
-const [SMALLEST, LARGEST, BESIDE] = [20, 40, 150];
+/** The sizes of a cell, the width that a broker needs beside its cells, and the height that it needs for each link, in pixels. */
+const [SMALLEST, LARGEST, BESIDE, PORT] = [13, 36, 154, 15];
 
-/** Returns the value of a list of `[event, value]` after an event. */
+/** @type {<T>(changes: Changes<T>, event: number) => T | undefined} */
 const valueAt = (changes, event) => changes.findLast(([at]) => at <= event)?.[1];
 
-const STATES = { waiting: "not started", up: "", paused: "⏸ paused", down: "✗ down", stopped: "■ stopped" };
+/** @type {(state: State) => string} */
+const describe = (state) =>
+  ({ waiting: t("not started"), up: "", paused: `⏸ ${t("paused")}`, down: `✗ ${t("down")}`, stopped: `■ ${t("stopped")}` })[state];
 
-/** The steps that a machine offers in each state. */
-const ACTIONS = {
-  waiting: [],
-  up: [["Crash", "crash"], ["Cut the power", "power-loss"], ["Pause", "pause"]],
-  paused: [["Resume", "resume"], ["Crash", "crash"]],
-  down: [["Restart", "restart"]],
-  stopped: [["Restart", "restart"]],
+/** Returns the steps that a machine offers. A client keeps nothing on its disk, so it has no power to lose.
+ * @type {(machine: Present) => string[][]} */
+const actionsOf = (machine) => {
+  const [crash, restart] = [[t("Crash"), "crash"], [t("Restart"), "restart"]];
+  const up = [crash, ...(isServer(machine) ? [[t("Cut the power"), "power-loss"]] : []), [t("Pause the process"), "pause"]];
+  // A producer that has sent all its records would end again at once.
+  const stopped = machine.role === "producer" ? [] : [restart];
+  return { waiting: [], up, paused: [[t("Resume"), "resume"], crash], down: [restart], stopped }[machine.state];
 };
 
-/** The headings of the rows of a group. */
-const OF_GROUPS = { processed: "Processed by", effects: "Results that remain, written by" };
-
-const isServer = ({ role }) => role === "broker" || role === "controller";
-
-/** Returns each pair of machines that talk to each other, with the fault that their link has. */
-const linksOf = (machines, faults, event) => {
-  const active = faults.filter(({ since, until }) => since <= event && event < until);
-  const pairs = machines.flatMap((one, index) => machines.slice(index + 1).map((other) => [one, other]));
-  const talking = pairs.filter((pair) => pair.every(isServer) || pair.some(({ role }) => role === "broker"));
-  return talking.map((pair) => {
-    const names = pair.map(({ name }) => name);
-    const own = active.filter(({ from, to }) => names.includes(from) && names.includes(to));
-    const fault = own.length === 0 ? "" : own.some(({ isCut }) => isCut) ? "cut" : "slow";
-    return { names, name: names.join(" <-> "), fault, step: { action: fault ? "heal" : "network-partition", link: names.join(" <-> ") } };
-  });
-};
-
-/** Returns the control points of the curve between two boxes. In one column, an arc joins those that are not neighbours. */
-const curve = (one, other) => {
-  if (one.left > other.left + 20) return curve(other, one).reverse();
-  if (one.right < other.left) {
-    const middle = (one.right + other.left) / 2;
-    return [[one.right, one.y], [middle, one.y], [middle, other.y], [other.left, other.y]];
-  }
-  if (one.y > other.y) return curve(other, one).reverse();
-  if (other.top - one.bottom < 30) {
-    const x = one.left + Math.min(170, (one.right - one.left) / 2);
-    return [one.bottom, one.bottom, other.top, other.top].map((y) => [x, y]);
-  }
-  const bulge = one.right + (other.y - one.y) / 7;
-  return [[one.right, one.y + 16], [bulge, one.y + 16], [bulge, other.y - 16], [other.right, other.y - 16]];
-};
-
-/** Returns the point of a curve at a share of its way. */
-const along = (points, share) =>
-  points.length === 1 ? points[0] : along(d3.pairs(points, (from, to) => d3.interpolateArray(from, to)(share)), share);
-
-const Links = ({ links, boxes, flights, inject }) => html`<svg class="wires" aria-hidden="true">
-  ${links.filter(({ names }) => names.every((name) => boxes[name])).map(({ names, name, fault, step }) => {
-    const points = curve(...names.map((end) => boxes[end]));
-    const [path, [x, y]] = [`M${points[0]}C${points.slice(1).join(" ")}`, along(points, 0.5)];
-    return html`<g key=${name} class="wire ${fault} ${inject ? "live" : ""}" data-link=${name} onClick=${() => inject?.({ step })}>
-      <title>${inject ? (fault ? "Heal " : "Cut ") : ""}${name}${fault && ` (${fault})`}</title>
-      <path d=${path} /><path class="reach" d=${path} />
-      ${fault && html`<text x=${x} y=${y}>${fault === "cut" ? "✂" : "⧗"}</text>`}
-    </g>`;
-  })}
-  ${flights.filter(({ from, to }) => boxes[from] && boxes[to]).map(({ key, label, from, to, share }) => {
-    const [x, y] = along(curve(boxes[from], boxes[to]), share);
-    return html`<g key=${key} class="flight" transform="translate(${x} ${y})"><rect x="-17" y="-10" width="34" height="20" rx="10" /><text>${label}</text></g>`;
-  })}
-</svg>`;
-
-/** The faults that a machine offers now. */
+/** The faults that a machine offers now.
+ * @type {(props: { machine: Present, links: Link[], inject: (fault: Fault) => void, close: () => void }) => unknown} */
 const Menu = ({ machine, links, inject, close }) => {
-  const box = useRef(null);
-  useEffect(() => {
-    const opener = box.current.parentElement.querySelector(".name");
-    box.current.querySelector("button")?.focus();
-    const leave = (clicked) => !box.current?.parentElement.contains(clicked.target) && close();
+  const box = useRef(/** @type {HTMLElement | null} */ (null));
+  useLayoutEffect(() => {
+    const owner = box.current?.parentElement;
+    box.current?.querySelector("button")?.focus();
+    const leave = (/** @type {PointerEvent} */ { target }) => target instanceof Node && !owner?.contains(target) && close();
     document.addEventListener("pointerdown", leave);
     return () => {
       document.removeEventListener("pointerdown", leave);
-      opener.focus({ preventScroll: true });
+      owner?.querySelector("button")?.focus({ preventScroll: true });
     };
   }, []);
-  const { name, state } = machine;
-  // A client keeps nothing on its disk.
-  const actions = ACTIONS[state].filter(([, action]) => action !== "power-loss" || isServer(machine));
+  const { name } = machine;
   const items = [
-    ...actions.map(([text, action]) => [text, { action, node: name }]),
-    ...links.filter(({ names }) => names.includes(name)).map(({ names, fault, step }) => [
-      `${fault ? "Heal" : "Cut"} the link to ${names.find((end) => end !== name)}`, step,
-    ]),
+    ...actionsOf(machine).map(([text, action]) => ({ text, step: { action, node: name } })),
+    ...links.filter(({ names }) => names.includes(name)).map(({ names, fault, step }) => {
+      const peer = names.find((end) => end !== name);
+      return { text: fault ? t("Heal the link to {}", peer) : t("Cut the link to {}", peer), step };
+    }),
   ];
-  const press = (pressed) => {
-    const buttons = [...box.current.children];
+  const press = (/** @type {KeyboardEvent & { target: HTMLButtonElement }} */ pressed) => {
+    const buttons = [...(box.current?.querySelectorAll("button") ?? [])];
     const by = { ArrowDown: 1, ArrowUp: -1 }[pressed.key];
-    if (by) buttons.at((buttons.indexOf(pressed.target) + by) % buttons.length).focus();
+    if (by) buttons.at((buttons.indexOf(pressed.target) + by) % buttons.length)?.focus();
     else if (pressed.key === "Escape") close();
     else return;
     pressed.preventDefault();
+    pressed.stopPropagation();
   };
   return html`<div class="menu" role="menu" ref=${box} onKeyDown=${press}>
-    ${items.map(([text, step]) => html`<button key=${text} role="menuitem" onClick=${() => (close(), inject({ step }))}>${text}</button>`)}
+    ${items.map(({ text, step }) => html`<button key=${text} role="menuitem" onClick=${() => (close(), inject({ step }))}>${text}</button>`)}
   </div>`;
 };
 
-/** Rows of several partitions in one table. Partitions that show the same offsets share the row of those. */
-const Strips = ({ strips, ...shared }) => html`<div class="strips"><table class="strip"><tbody>
-  ${strips.map(({ columns, row, name }, index) => {
-    const hasOffsets = row.kind === "log" && (index === 0 || String(columns) !== String(strips[index - 1].columns));
-    return html`${hasOffsets && html`<${Offsets} columns=${columns} />`}<${Row} key=${name} ...${{ ...shared, row, name, columns }} />`;
-  })}
-</tbody></table></div>`;
-
-/** Returns the box of each machine relative to the stage, and the width of the brokers. */
+/** Returns the box of each machine relative to the stage, and the width of the brokers.
+ * @type {(stage: HTMLElement) => { boxes: Record<string, Box>, width: number }} */
 const measure = (stage) => {
   const origin = stage.getBoundingClientRect();
   const boxes = [...stage.querySelectorAll("[data-machine]")].map((element) => {
     const { x, y, width, height } = element.getBoundingClientRect();
     const [left, top] = [x - origin.left, y - origin.top];
-    return [element.dataset.machine, { left, right: left + width, top, bottom: top + height, y: top + height / 2 }];
+    return [element.getAttribute("data-machine"), { left, right: left + width, top, bottom: top + height }];
   });
-  return { boxes: Object.fromEntries(boxes), width: stage.querySelector(".brokers").clientWidth };
+  return { boxes: Object.fromEntries(boxes), width: stage.querySelector(".brokers")?.clientWidth ?? 0 };
 };
 
-/** `inject` applies an edit at the current time. Without it, the picture only shows. */
-export const Stage = ({ run, clock, inject, mayAddMembers, chosen, choose }) => {
-  const { event, time, scale } = clock;
-  const place = useRef(null);
+/** Returns the records that are on a link at the time of the clock.
+ * @type {(run: Run, clock: Clock) => import("./links.mjs").Flight[]} */
+const useFlights = (run, { scale, time }) => {
+  const arrivals = useMemo(() => run.records.flatMap(({ name, label, story }) =>
+    story.flatMap(([id, at, , to, from]) => (from && from !== to ? [{ key: `${name} ${id}`, label, from, to, end: scale(at) }] : []))), [run]);
+  const flying = arrivals.filter(({ end }) => end - FLIGHT < scale(time) && scale(time) < end);
+  // The records of one batch follow each other.
+  return [...Map.groupBy(flying, ({ from, to, end }) => `${from} ${to} ${end}`).values()].flatMap((batch) =>
+    batch.slice(0, IN_FLIGHT).map((one, index) => ({ ...one, share: (1 - (one.end - scale(time)) / FLIGHT) ** (1 + index) })));
+};
+
+/** `inject` applies an edit at `faultTime`, which is the current time unless all faults have been repaired. Without it, the
+ * picture only shows.
+ * @type {(props: { run: Run, clock: Clock, inject?: (fault: Fault) => void, faultTime: number, mayAddMembers: boolean,
+ *   chosen: string | null, choose: (record: string) => void }) => unknown} */
+export const Stage = ({ run, clock, inject, faultTime, mayAddMembers, chosen, choose }) => {
+  const { event, isPlaying } = clock;
+  const place = useRef(/** @type {HTMLElement | null} */ (null));
   const [{ boxes, width }, setMeasured] = useState({ boxes: {}, width: 0 });
-  const [open, setOpen] = useState(null);
+  const [open, setOpen] = useState(/** @type {string | null} */ (null));
+  useEffect(() => void (isPlaying && setOpen(null)), [isPlaying]);
   const tables = useMemo(() => run.after(event), [run, event]);
   const machines = run.cluster.machines
     .map((machine) => ({ ...machine, state: valueAt(machine.states, event) ?? "waiting" }))
     // A further member appears when it is added.
     .filter(({ state, name, group }) => state !== "waiting" || !group || name === group || name === `${group}/1`);
   useLayoutEffect(() => {
-    const observer = new ResizeObserver(() => setMeasured(measure(place.current)));
-    [place.current, ...place.current.querySelectorAll("[data-machine]")].forEach((element) => observer.observe(element));
+    const stage = place.current;
+    if (!stage) return;
+    const observer = new ResizeObserver(() => setMeasured(measure(stage)));
+    [stage, ...stage.querySelectorAll("[data-machine]")].forEach((element) => observer.observe(element));
     return () => observer.disconnect();
   }, [run, machines.length]);
-
-  const arrivals = useMemo(() => run.records.flatMap(({ name, label, story }) =>
-    story.flatMap(([id, at, , to, , from]) => (from && from !== to ? [{ key: `${name} ${id}`, label, from, to, end: scale(at) }] : []))), [run]);
-  const flying = arrivals.filter(({ end }) => end - FLIGHT < scale(time) && scale(time) < end);
-  // The records of one batch follow each other.
-  const flights = d3.groups(flying, ({ from, to, end }) => `${from} ${to} ${end}`).flatMap(([, batch]) =>
-    batch.slice(0, IN_FLIGHT).map((one, index) => ({ ...one, share: (1 - (one.end - scale(time)) / FLIGHT) ** (1 + index) })));
+  const flights = useFlights(run, clock);
   const links = linksOf(machines, run.cluster.faults, event);
-
-  // All rows have the width that their partition reaches in the end, so that nothing moves while the logs grow.
-  const columnsOf = (name) => run.tables.find((table) => table.name === name).columns;
-  const strips = (wanted) => {
-    const all = tables.flatMap((table) => table.rows.filter(wanted).map((row) => ({ row, columns: columnsOf(table.name), name: table.name })));
-    return all.length > 0 && html`<${Strips} strips=${all} ...${{ run, chosen, choose }} />`;
+  // If the link was in another state at the time of the fault, the click would do something else than it says.
+  const toggle = (/** @type {Link} */ { name, fault, step }) => {
+    const then = linksOf(machines, run.cluster.faults, run.eventAt(faultTime)).find((link) => link.name === name);
+    return then?.fault === fault ? inject?.({ step }) : clock.go(faultTime);
   };
+
+  const shared = { run, tables, chosen, choose };
   const most = Math.max(1, ...run.tables.map(({ columns }) => columns.length));
-  const cell = Math.min(Math.max((width - BESIDE) / most - 2, SMALLEST), LARGEST);
-  const box = (machine, content) => html`<div key=${machine.name} class="machine ${machine.state}" data-machine=${machine.name}>
-    <button class="name" aria-haspopup="menu" aria-expanded=${open === machine.name} disabled=${!inject}
-      onClick=${() => (clock.go(time), setOpen(open === machine.name ? null : machine.name))}>${machine.name}${inject && " ▾"}</button>
-    ${" "}<b class="state">${STATES[machine.state]}</b>
-    ${open === machine.name && html`<${Menu} ...${{ machine, links, inject }} close=${() => setOpen(null)} />`}
+  const cell = Math.floor(Math.min(Math.max((width - BESIDE) / most - 1, SMALLEST), LARGEST));
+  // The sign before each number is needed only to tell producers apart.
+  const isCrowded = run.prefixes.length < 2 && run.records.some(({ label }) => label.length * 6.3 > cell);
+  const box = (/** @type {Present} */ machine, /** @type {unknown} */ content) => html`<div key=${machine.name} class="machine ${machine.state}" data-machine=${machine.name}>
+    <div class="head">
+      <button class="name" aria-haspopup="menu" aria-expanded=${open === machine.name} disabled=${!inject}
+        onClick=${() => (clock.go(faultTime), setOpen(open === machine.name ? null : machine.name))}>${machine.name}${inject && "\u00a0▾"}</button>
+      ${machine.state !== "up" && html`<b class="state">${describe(machine.state)}</b>`}
+    </div>
+    ${open === machine.name && inject && html`<${Menu} ...${{ machine, links, inject }} close=${() => setOpen(null)} />`}
     ${content}
   </div>`;
-  const withRole = (role) => machines.filter((machine) => machine.role === role);
-  const groups = d3.groups(withRole("member"), ({ group }) => group);
-  const below = (title, content) => content && html`<div key=${title} class="ledger"><h3>${title}</h3>${content}</div>`;
-  const readers = [...new Set(tables.flatMap(({ rows }) => rows.filter(({ kind }) => kind in OF_GROUPS).map(({ of }) => of)))];
-  return html`<section class="stage" ref=${place} style="--cell: ${cell}px" aria-label="The cluster">
-    <${Links} ...${{ links, boxes, flights, inject }} />
+  const withRole = (/** @type {Machine["role"]} */ role) => machines.filter((machine) => machine.role === role);
+  const [producers, controllers, brokers, members] = [withRole("producer"), withRole("controller"), withRole("broker"), withRole("member")];
+  const ports = Math.max(producers.length + controllers.length, members.length + Math.max(brokers.length - 2, 0));
+  const columns = commonColumns(run);
+  return html`<section class="stage ${cell < 24 ? "narrow" : ""} ${isCrowded ? "tiny" : ""}" ref=${place} style="--cell: ${cell}px; --ports: ${ports * PORT}px" aria-label=${t("The cluster")}>
+    <${Links} ...${{ links, boxes, flights }} toggle=${inject && toggle} />
     <div class="producers">
-      <h2>Producers</h2>
-      ${withRole("producer").map((machine) => box(machine, html`<p>to ${machine.topics.join(", ")}</p>`))}
-      ${withRole("controller").length > 0 && html`<h2>Controllers</h2>`}
-      ${withRole("controller").map((machine) => box(machine))}
+      <h2>${t("Producers")}</h2>
+      ${producers.map((machine) => box(machine, machine.state === "up" && html`<p>${t("to {}", machine.topics.join(", "))}</p>`))}
+      ${controllers.length > 0 && html`<h2>${t("Controllers")}</h2>`}
+      <div class="servers">${controllers.map((machine) => box(machine, null))}</div>
     </div>
     <div class="brokers">
-      <h2>Brokers</h2>
-      ${withRole("broker").map((machine) => box(machine, strips((row) => row.kind === "log" && row.of === machine.name)))}
+      <div class="heading">
+        <h2>${t("Brokers")}</h2>
+        ${columns && html`<table class="strip"><tbody><${Offsets} columns=${columns} /></tbody></table>`}
+      </div>
+      <div class="servers">${brokers.map((machine) => box(machine, html`<${Logs} broker=${machine.name} shared=${shared} />`))}</div>
     </div>
     <div class="members">
-      ${groups.length > 0 && html`<h2>Consumers</h2>`}
-      ${groups.map(([group, members]) => html`<div key=${group} class="group">
-        ${members.map((machine) => box(machine, html`<p>${valueAt(machine.partitions, event)?.join(", ")}</p>`))}
+      ${members.length > 0 && html`<h2>${t("Consumers")}</h2>`}
+      ${[...Map.groupBy(members, ({ group }) => group ?? "")].map(([group, own]) => html`<div key=${group} class="group">
+        ${own.map((machine) => box(machine, html`<p>${valueAt(machine.partitions, event)?.join(", ")}</p>`))}
         ${inject && mayAddMembers && run.cluster.groups.includes(group) &&
-        html`<button class="add" onClick=${() => inject({ "add-member": { group } })}>Add a member to ${group}</button>`}
+        html`<button class="add" onClick=${(/** @type {MouseEvent} */ { detail }) => detail <= 1 && inject({ "add-member": { group } })}>${t("Add a member to {}", group)}</button>`}
       </div>`)}
     </div>
-    <div class="ledgers">
-      ${below("Keys", strips((row) => row.kind === "key"))}
-      ${below("Sent", strips((row) => row.kind === "send()"))}
-      ${below("Acknowledged to the producer", strips((row) => row.kind === "acknowledged"))}
-      ${readers.flatMap((group) => Object.entries(OF_GROUPS).map(([kind, title]) =>
-        below(`${title} ${group}`, strips((row) => row.kind === kind && row.of === group))))}
-    </div>
-    <${Legend} ...${{ run, tables }} />
+    <${Ledgers} ...${{ event, shared }} />
+    <${Legend} ...${{ run, tables, event }} />
   </section>`;
 };

@@ -1,4 +1,4 @@
-//! The settings that the page offers as form fields.
+//! The settings that a student may change: the form fields of `retrial play`, and the answer to an exercise.
 
 use retrial_plan::{LoopStep, Plan};
 use retrial_scenario::{Scenario, explanations, meanings};
@@ -17,10 +17,22 @@ pub(super) struct Control {
     /// `producers.shop.config.acks`
     key: String,
     /// Empty if the file does not set it.
-    value: String,
+    pub value: String,
     /// Empty if they cannot be enumerated.
     choices: Vec<String>,
-    meaning: String,
+    pub meaning: String,
+}
+
+impl Control {
+    /// Returns `shop: acks=all`, or `billing: app.loop=poll → process → commit`.
+    pub(super) fn describe(&self) -> String {
+        let mut parts = self.key.splitn(3, '.').skip(1);
+        let value = self.value.replace(['"', '[', ']'], "").replace(", ", " → ");
+        match parts.next().zip(parts.next()) {
+            Some((name, key)) => format!("{name}: {}={value}", key.trim_start_matches("config.")),
+            None => format!("{}={value}", self.key),
+        }
+    }
 }
 
 /// Returns what an exercise permits to change. Any other scenario has `acks`, idempotence, and the order of commit and processing.
@@ -59,13 +71,6 @@ fn usual_keys(plan: &Plan) -> Vec<String> {
 
 fn control(key: String, values: &Value) -> Control {
     let explanation = meanings(explanations(), &key).next().cloned().unwrap_or_default();
-    let text = |value: &Value| match value {
-        Value::String(text) => text.clone(),
-        Value::Array(steps) => {
-            format!("[{}]", Vec::from_iter(steps.iter().map(Value::to_string)).join(", "))
-        }
-        other => other.to_string(),
-    };
     let value = find(values, &key);
     let mut choices = match value {
         Some(Value::Array(steps)) if key.ends_with(".app.loop") => {
@@ -84,6 +89,22 @@ fn control(key: String, values: &Value) -> Control {
     }
 }
 
+/// Returns the values that a text has for these keys, even if it is no valid scenario. Returns `None` if it is no TOML.
+pub(super) fn written(file: &str, keys: &[String]) -> Option<Vec<String>> {
+    let values = serde_json::json!(file.parse::<toml::Table>().ok()?);
+    Some(keys.iter().map(|key| find(&values, key).map(text).unwrap_or_default()).collect())
+}
+
+fn text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(steps) => {
+            format!("[{}]", Vec::from_iter(steps.iter().map(Value::to_string)).join(", "))
+        }
+        other => other.to_string(),
+    }
+}
+
 /// Returns the value of a dotted key. The name of a setting is one key with dots.
 fn find<'v>(table: &'v Value, key: &str) -> Option<&'v Value> {
     table.get(key).or_else(|| {
@@ -97,6 +118,8 @@ fn loops(steps: &[Value]) -> Vec<Value> {
     if steps.iter().any(|step| step == "begin-transaction") {
         return TRANSACTIONAL_LOOPS.map(Value::from).into();
     }
+    let usual = ["poll", "process", "commit"].map(Value::from);
+    let steps = if usual[1..].iter().all(|step| steps.contains(step)) { steps } else { &usual };
     let orders = [["commit", "process"], ["process", "commit"]].map(|order| {
         let mut order = order.into_iter().map(Value::from);
         let swapped = steps.iter().map(|step| match step.as_str() {
