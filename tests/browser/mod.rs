@@ -6,7 +6,7 @@ use std::{net::TcpStream, path::Path};
 
 use serde_json::json;
 
-use crate::clients::environment::{chromium, node_modules, python};
+use crate::clients::environment::{chromium, node_modules, python, require, which};
 use crate::clients::program;
 use crate::clients::program::Process;
 
@@ -82,8 +82,36 @@ fn clicks_break_the_cluster_and_the_saved_file_repeats_their_run() {
     assert!(again.unwrap().contains(&format!("trace {digest}")));
 }
 
+/// Runs the tests of a file, each of which starts its own `retrial play`.
+fn play_in(browser: &Path, script: &str) {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/browser");
+    let mut node = program::node(&node_modules(&directory), &directory.join(script));
+    let ran =
+        program::run(node.env("RETRIAL", env!("CARGO_BIN_EXE_retrial")).env("BROWSER", browser));
+    ran.unwrap_or_else(|why| panic!("{why}"));
+}
+
+#[test]
+#[ignore = "needs Chromium and Node.js"]
+fn the_page_and_the_file_agree() {
+    play_in(&chromium(), "agreement.mjs");
+}
+
+#[test]
+#[ignore = "needs Chromium and Node.js"]
+fn a_student_can_read_the_course_in_both_languages() {
+    play_in(&chromium(), "reading.mjs");
+}
+
+#[test]
+#[ignore = "needs Firefox and Node.js"]
+fn a_lesson_plays_in_firefox() {
+    let firefox = which("firefox-esr").or_else(|| which("firefox"));
+    play_in(&require("Firefox", firefox.ok_or("no `firefox` in PATH")), "firefox.mjs");
+}
+
 /// Sends a raw HTTP request. Returns the response's status and body.
-fn call(address: &str, head: &str, body: &str) -> String {
+fn call(address: &str, head: &str, body: &str) -> (String, String) {
     let (host, secret) = address.trim_start_matches("http://").split_once('/').unwrap();
     let mut stream = TcpStream::connect(host).unwrap();
     let head = head.replace("HOST", host).replace("SECRET/", secret);
@@ -91,7 +119,8 @@ fn call(address: &str, head: &str, body: &str) -> String {
     write!(stream, "{head}\r\n\r\n{body}").unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
-    response.split(' ').nth(1).unwrap().to_owned()
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
+    (head.split(' ').nth(1).unwrap().to_owned(), body.to_owned())
 }
 
 #[test]
@@ -102,21 +131,24 @@ fn a_change_of_the_file_needs_the_pages_origin_and_the_current_text() {
     let (text, on_disk) = (SCENARIO.to_owned(), SCENARIO.replace('\n', "\r\n"));
     std::fs::write(&file, &on_disk).unwrap();
     let (_server, address) = play(dir.path(), "scenario");
-    let keep = |before: &str| serde_json::to_string(&[before, "new\n"]).unwrap();
+    let keep = |before: &str| {
+        json!({ "before": before, "text": "new\n", "how": "with-errors" }).to_string()
+    };
     let own = "POST /SECRET/save HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play";
     for (head, body, status) in [
         ("GET /SECRET/ HTTP/1.1\r\nHost: evil.example", String::new(), "403"),
         ("POST /SECRET/save HTTP/1.1\r\nHost: HOST", keep(&text), "403"),
         ("GET / HTTP/1.1\r\nHost: HOST", String::new(), "403"),
         ("POST /save HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play", keep(&text), "403"),
-        (own, keep("another text"), "409"),
+        (own, keep("another text"), "200"),
+        ("GET /SECRET/scenario.toml/ HTTP/1.1\r\nHost: HOST", String::new(), "404"),
         (own, "x".repeat(5 << 20), "413"),
         (own, "no texts".to_owned(), "400"),
     ] {
-        assert_eq!(call(&address, head, &body), status, "{head}");
+        assert_eq!(call(&address, head, &body).0, status, "{head}");
         assert_eq!(std::fs::read_to_string(&file).unwrap(), on_disk);
     }
-    assert_eq!(call(&address, own, &keep(&text)), "200");
+    assert_eq!(call(&address, own, &keep(&text)).0, "200");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "new\r\n");
 }
 
@@ -125,8 +157,9 @@ fn no_request_starts_a_program() {
     let dir = tempfile::tempdir().unwrap();
     let (_server, address) = play(dir.path(), "00");
     let head = |path| format!("POST /SECRET/{path} HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play");
-    let run = |request: serde_json::Value| call(&address, &head("run"), &request.to_string());
-    assert_eq!(run(json!({ "text": SCENARIO })), "200");
+    let post =
+        |path, request: serde_json::Value| call(&address, &head(path), &request.to_string()).1;
+    assert!(post("run", json!({ "text": SCENARIO })).contains("run-finished"));
     for more in [
         "[groups.billing]\ntopics = ['orders']\nprogram = ['true']",
         "[servers.db]\nkind = 'redis'",
@@ -134,20 +167,11 @@ fn no_request_starts_a_program() {
     ] {
         let text = format!("{SCENARIO}{more}");
         assert!(retrial_scenario::Scenario::load("valid", "valid", &text, &[]).is_ok(), "{text}");
-        assert_eq!(run(json!({ "text": text })), "422", "{text}");
-        assert_eq!(call(&address, &head("judge"), &text), "400", "{text}");
+        assert!(post("inspect", json!({ "text": text })).contains("starts no real programs"));
+        for judge in [false, true] {
+            assert_eq!(post("run", json!({ "text": text, "judge": judge })), "{}", "{text}");
+        }
     }
     let edit = json!({ "set": { "key": "run.apache-kafka", "value": "4.4.0" } });
-    assert_eq!(run(json!({ "text": SCENARIO, "edit": edit })), "422");
-}
-
-#[test]
-fn every_text_of_the_lessons_is_there_in_chinese() {
-    let dir = tempfile::tempdir().unwrap();
-    let output = retrial().arg("book").arg(dir.path()).output().unwrap();
-    assert_eq!(String::from_utf8_lossy(&output.stderr), "");
-    assert!(output.status.success());
-    let contents = std::fs::read_to_string(dir.path().join("zh/index.html")).unwrap();
-    assert!(contents.contains("至多一次"), "{contents}");
-    assert!(dir.path().join("12-commit-before-processing.html").exists());
+    assert!(post("inspect", json!({ "text": SCENARIO, "edit": edit })).contains("starts no real"));
 }

@@ -17,17 +17,17 @@ const file = () => page.getByLabel("Scenario file").inputValue();
 const verdicts = () => text(".semantics b");
 const digest = () => text(".repeat code:last-child");
 const drawn = () => page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve))));
-const idle = () => page.locator(".stage").waitFor();
+const idle = () => page.locator(".play:not(.busy) .stage").waitFor();
 
 /** Does something that changes the run, and waits for the new one. */
 const change = async (act) => {
   const before = await digest();
   await act();
-  await page.locator(".repeat", { hasNotText: before }).waitFor();
+  await page.locator(".play:not(.busy) .repeat", { hasNotText: before }).waitFor();
 };
 /** Steps forward with the keyboard, until the picture has this many of something. */
 const stepUntil = async (selector, count) => {
-  await page.getByLabel("Time").focus();
+  await page.getByRole("slider").focus();
   while ((await page.locator(selector).count()) < count) {
     await page.keyboard.press("ArrowRight");
     await drawn();
@@ -38,7 +38,7 @@ const choose = (machine, item) =>
     await page.locator(`[data-machine="${machine}"] .name`).click();
     await page.getByRole("menuitem", { name: item, exact: true }).click();
   });
-const goTo = (key) => page.getByLabel("Time").press(key).then(drawn);
+const goTo = (key) => page.getByRole("slider").press(key).then(drawn);
 const judge = async () => {
   await button("Check my solution").click();
   await drawn();
@@ -55,12 +55,12 @@ await page.locator(".flight").first().waitFor();
 await button("Pause").click();
 await goTo("Home");
 // As in docs/guides/lessons.md: until #4 has its tick.
-await stepUntil(".ledgers .once", 5);
-const past = await text(".stage .strip tr");
+await stepUntil("[data-kind=processed] .once", 5);
+const past = await text(".stage .strip td");
 await choose("billing/1", "Crash");
 console.log("after a crash:", await verdicts(), await text(".machine.down .name, .machine.down .state"));
-console.log("the past is the same:", (await text(".stage .strip tr")) === past);
-console.log("the file ends with:", (await file()).trim().split("\n").slice(-2).join(", "));
+console.log("the past is the same:", (await text(".stage .strip td")) === past);
+console.log("the file ends with:", (await file()).trim().split("\n").slice(-3).join(", "));
 await change(() => page.getByLabel("poll → commit → process").click());
 console.log("committing first:", await verdicts());
 await change(() => button("Undo").click());
@@ -76,7 +76,7 @@ await change(async () => {
 });
 console.log("with the keyboard:", await text(".machine.paused .name, .machine.paused .state"));
 await choose("b1", "Resume");
-await change(() => page.locator('[data-link="b1 <-> shop"], [data-link="shop <-> b1"]').dispatchEvent("click"));
+await change(() => page.locator('.handle[data-link="b1 <-> shop"]').click());
 console.log("cut links:", await page.locator(".wire.cut").count());
 await choose("shop", "Heal the link to b1");
 console.log("after a heal:", await page.locator(".wire.cut").count());
@@ -108,7 +108,7 @@ await page.locator(".ledgers .is-x button").last().click();
 await page.locator(".record").waitFor();
 console.log("the story of a lost record:", (await text(".record li")).replace(/[\d.]+s |@\d+/g, ""));
 await page.keyboard.press("Escape");
-await change(() => page.getByLabel("acks").selectOption("all"));
+await change(() => page.getByLabel("shop: acks").selectOption("all"));
 console.log("with acks=all:", (await verdicts()).split(" | ")[0]);
 
 await page.goto(repair);
@@ -122,7 +122,7 @@ console.log("repaired:", await judge());
 
 await page.goto(breaking);
 await idle();
-await stepUntil(".ledgers .once", 2);
+await stepUntil("[data-kind=processed] .once", 2);
 await choose("billing/1", "Crash");
 console.log("broken:", await judge(), "It shows its hints:", (await file()).includes("hints"));
 console.log("digest:", saved);
