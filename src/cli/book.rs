@@ -41,7 +41,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
         let is_last = first_hour.last() == Some(&index) || index + 1 == files.len();
         let next = [
             ("Next in the first hour", onward.map(|next| &files[*next])),
-            ("Exercises", Some(&index_page).filter(|_| is_last && !exercises.is_empty())),
+            ("Exercises", (is_last && !exercises.is_empty()).then_some(&index_page)),
             ("Next lesson", files.get(index + 1)),
         ];
         let next = next.into_iter().filter_map(|(text, file)| Some((text, file?))).enumerate();

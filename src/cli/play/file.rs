@@ -41,7 +41,7 @@ enum How {
 /// The result of a request to save.
 #[derive(Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "result")]
-pub(super) enum Saved {
+pub(super) enum SaveResult {
     Saved {
         name: PathBuf,
     },
@@ -88,7 +88,7 @@ impl EditedFile {
     }
 
     /// Saves the text, unless that would lose a change on disk or a valid file.
-    pub(super) fn save(&self, Save { before, text, how }: Save) -> anyhow::Result<Saved> {
+    pub(super) fn save(&self, Save { before, text, how }: Save) -> anyhow::Result<SaveResult> {
         let is_there = self.current().exists() || lessons::find(self.current()).is_some();
         let on_disk = is_there.then(|| self.read()).transpose();
         let has_crlf = matches!(&on_disk, Ok(Some(now)) if now.contains("\r\n"));
@@ -100,16 +100,16 @@ impl EditedFile {
             let copy =
                 |number| self.saved.with_file_name(format!("{name}-{number}{}", scenarios::SUFFIX));
             let name = (2..).map(copy).find(|it| !it.exists()).context("there is no free name")?;
-            return write(&name).map(|()| Saved::Copied { name });
+            return write(&name).map(|()| SaveResult::Copied { name });
         }
         if let Some(now) = on_disk?.map(|now| now.replace("\r\n", "\n")) {
             if now != before && now != text {
-                return Ok(Saved::Changed { text: now });
+                return Ok(SaveResult::Changed { text: now });
             }
             if how.is_none() && self.load(&text).is_err() && self.load(&now).is_ok() {
-                return Ok(Saved::Broken);
+                return Ok(SaveResult::Broken);
             }
         }
-        write(&self.saved).map(|()| Saved::Saved { name: self.saved.clone() })
+        write(&self.saved).map(|()| SaveResult::Saved { name: self.saved.clone() })
     }
 }
