@@ -223,7 +223,7 @@ const AGREEMENT: &str = "
     shop acks 1=shop#7
     log 0..1
     = inconsistent-offsets orders offsets-agree
-    ! orders-0@1 was shop#1, then shop#7, and 1 more like it
+    ! orders-0@1 was shop#1, then shop#7
     = unknown refunds offsets-agree
     * shop acks 1=shop#7 =>
     = holds orders offsets-agree
