@@ -224,7 +224,8 @@ impl Wire {
         let reason = match first.and_then(|member| member.reason.as_deref()) {
             Some(said) if said.contains("poll timeout") => LeaveReason::PollTimeout,
             Some(said) if said.contains("unsubscribe") => LeaveReason::Unsubscribed,
-            _ => LeaveReason::Closed,
+            Some(said) if said.contains("clos") => LeaveReason::Closed,
+            _ => LeaveReason::Unstated,
         };
         self.readers[at.reader].withdraw(at.member, ClientEvent::LeftGroup { reason });
     }

@@ -82,7 +82,7 @@ impl Wire {
             return Some(RequestContext::ConsumerHeartbeat(at));
         }
         reader.members[at.member].reconciling = Reconciling::default();
-        let reason = LeaveReason::Closed;
+        let reason = LeaveReason::Unstated;
         match *member_epoch {
             JOINING => {
                 reader.revoke_all_but(at.member, &SortedSet::new());

@@ -320,6 +320,7 @@ impl Written {
     /// Adds the settings inferred from requests to those of the plan.
     pub fn describe(&self, setup: &mut Setup) {
         let known = self.0.lock();
+        setup.longest_poll_interval = known.longest_rebalance;
         let timeouts = [
             ("session.timeout.ms", known.longest_session),
             ("max.poll.interval.ms", known.longest_rebalance),

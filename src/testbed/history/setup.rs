@@ -24,6 +24,8 @@ pub struct Setup {
     pub apache_kafka: bool,
     /// The longest session timeout of a simulated member: how long a coordinator may keep a dead one.
     pub longest_session: Duration,
+    /// The longest `max.poll.interval.ms` that a real member has sent; zero without one.
+    pub longest_poll_interval: Duration,
     /// True if leaders do not verify that a batch belongs to an ongoing transaction (KIP-890).
     pub skips_verification: bool,
     /// How long a leader keeps the state of an idle producer (`producer.id.expiration.ms`).

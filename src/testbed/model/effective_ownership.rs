@@ -25,8 +25,9 @@ impl EffectiveOwnership<'_> {
     /// True if the event can end the interval. A consumer revokes its partitions before it leaves the group, so the
     /// leave replaces that revocation as the end.
     fn is_open(&self, event: &Event) -> bool {
-        use LeaveReason::{Closed, PollTimeout, Unsubscribed};
-        let leaves = matches!(withdrawal(event), Some(Closed | Unsubscribed | PollTimeout));
+        use LeaveReason::{Closed, PollTimeout, Unstated, Unsubscribed};
+        let leaves =
+            matches!(withdrawal(event), Some(Closed | Unsubscribed | PollTimeout | Unstated));
         self.ended.is_none_or(|ended| {
             let is_revoked = matches!(ended.kind.client(), Some(ClientEvent::Revoked { .. }));
             leaves && ended.node == event.node && is_revoked

@@ -1,19 +1,19 @@
 //! Attributes a violation to a piece of software, if it is a bug, and suggests a fix.
 
-use retrial_history::{ProgramEvent, TrialEvent};
+use retrial_history::ProgramEvent;
 use retrial_model::machine_of;
 use retrial_plan::{BugIn, Plan};
 use retrial_types::SortedSet;
 use retrial_verdicts::{Evidence, Trial, Violation};
 
+use crate::timeline::fired_action;
+
 /// Returns the evidence of a violation with its context. Only the plan knows what a step does.
 pub fn evidence(trial: &Trial, violation: &Violation) -> Vec<Evidence> {
     let mut all = violation.evidence();
     for link in all.iter_mut().filter(|it| violation.context.contains(it)) {
-        if let Some(TrialEvent::Step { step, .. }) = trial.history.event(link.event).kind.trial()
-            && let Some(step) = trial.plan.steps.get(*step)
-        {
-            link.says = format!("{}: {}", link.says, step.action).into();
+        if let Some(action) = fired_action(trial, trial.history.event(link.event)) {
+            link.says = format!("{}: {action}", link.says).into();
         }
     }
     all

@@ -174,6 +174,7 @@ fn setup(text: &str) -> Setup {
             .lines()
             .filter_map(|it| Some(it.trim().strip_prefix("with-")?.into()))
             .collect(),
+        longest_poll_interval: Duration::from_secs(300),
         longest_session: Duration::from_secs(if has_flag(text, "has-sessions") { 45 } else { 0 }),
         programs: Vec::from_iter(has_flag(text, "shop-is-a-program").then(|| "shop".into())),
         ..Setup::default()

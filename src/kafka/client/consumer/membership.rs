@@ -387,5 +387,6 @@ fn leave_reason_text(reason: &LeaveReason) -> &'static str {
         LeaveReason::PollTimeout => "consumer poll timeout has expired.",
         LeaveReason::Fenced(_) => "fenced",
         LeaveReason::SessionTimeout => "session timed out",
+        LeaveReason::Unstated => "",
     }
 }

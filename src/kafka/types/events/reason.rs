@@ -60,12 +60,15 @@ pub enum LeaveReason {
     Fenced(Arc<str>),
     /// The coordinator did not respond within `session.timeout.ms`.
     SessionTimeout,
+    /// The request of a real client has no reason. librdkafka sends the same one on `close()` and after `max.poll.interval.ms`.
+    Unstated,
 }
 
 impl fmt::Display for LeaveReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             LeaveReason::Closed => "closed",
+            LeaveReason::Unstated => "its client gave no reason",
             LeaveReason::Unsubscribed => "unsubscribed",
             LeaveReason::PollTimeout => "max.poll.interval.ms passed",
             LeaveReason::Fenced(error) => return write!(f, "fenced: {error}"),

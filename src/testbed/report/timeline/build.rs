@@ -21,7 +21,7 @@ use super::super::text::{self, Naming};
 use super::line::{NOTE, Status, TimelineEntry, Weight};
 use super::merge::{ActionKind, Rounds, Sends};
 use super::replicas::{Links, Replicas, TimelineChange, led_by};
-use super::steps::{coalesce, step_effects};
+use super::steps::{coalesce, fired_action, step_effects};
 
 /// Positions set within this time after a join, in nanoseconds, are shown as part of the join.
 const SETTLING: u64 = 1_000_000_000;
@@ -229,9 +229,9 @@ impl<'a> TimelineWriter<'a> {
         {
             return;
         }
-        let line = match &step.action {
-            Action::Note => line(event, NOTE, ""),
-            action => line(event, "!", action),
+        let line = match fired_action(self.trial, event) {
+            Some(Action::Note) | None => line(event, NOTE, ""),
+            Some(action) => line(event, "!", action),
         };
         self.flush_all(None);
         self.lines.push(TimelineEntry { step: step.id.clone(), say, ..line.notable() });

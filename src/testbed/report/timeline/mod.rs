@@ -24,3 +24,4 @@ mod steps;
 pub use page::timeline;
 pub(crate) use page::timeline_of;
 pub use page::{Line, timeline_lines};
+pub(crate) use steps::fired_action;

@@ -1,7 +1,8 @@
 //! Links steps to the events that they cause, and merges repeated lines.
 
-use retrial_history::{EventId, MachineEvent, NodeName, TrialEvent};
-use retrial_types::SortedMap;
+use retrial_history::{Event, EventId, MachineEvent, NodeName, TrialEvent};
+use retrial_plan::{Action, NodeRef, Target};
+use retrial_types::{SortedMap, SortedSet};
 use retrial_verdicts::Trial;
 
 use super::line::{TimelineEntry, Weight};
@@ -30,6 +31,24 @@ pub(super) fn coalesce(lines: Vec<TimelineEntry>) -> Vec<TimelineEntry> {
         line.text.push_str(&format!(" (×{times})"));
     }
     kept.into_iter().map(|(line, _)| line).collect()
+}
+
+/// Returns the action of a `Step` event. Where it refers to its machine by another step, it has the machine's name.
+pub(crate) fn fired_action(trial: &Trial, fired: &Event) -> Option<Action> {
+    let TrialEvent::Step { step, .. } = fired.kind.trial()? else { return None };
+    let mut action = trial.plan.steps.get(*step)?.action.clone();
+    if let Target::Machine(node @ (NodeRef::Party(..) | NodeRef::Step(_))) = action.target() {
+        let later = trial.history.events.iter().skip(fired.id.0 as usize);
+        let effects = later.take_while(|event| event.at == fired.at);
+        let effects =
+            effects.filter(|event| event.cause == Some(fired.id) && event.node != fired.node);
+        let machines =
+            SortedSet::from_iter(effects.map(|event| retrial_model::machine_of(&event.node)));
+        if !machines.is_empty() {
+            *node = NodeRef::Name(Vec::from_iter(machines).join(", "));
+        }
+    }
+    Some(action)
 }
 
 /// Finds the first machine event that each step caused; its line replaces that of the step. Returns the step index by

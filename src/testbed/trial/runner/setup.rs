@@ -46,6 +46,7 @@ pub fn setup(plan: &Plan) -> Setup {
         loses_packets: plan.network.loss > 0.0,
         apache_kafka: plan.run.apache_kafka.is_some(),
         longest_session: longest_session(plan),
+        longest_poll_interval: Duration::ZERO,
         skips_verification: !broker.transactions.partition_verification,
         producer_id_expiration: broker.producer_id_expiration,
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),

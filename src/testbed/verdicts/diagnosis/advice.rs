@@ -6,13 +6,15 @@
 
 mod settings;
 
-use retrial_history::{ClientEvent, Event, Field, Output, ProducerSetup, ProgramEvent, RecordId};
+use retrial_history::{
+    ClientEvent, Event, Field, Output, PartitionOffset, ProducerSetup, ProgramEvent, RecordId,
+};
 use retrial_invariants::{Advice, Violation, unassigned};
 use retrial_model::{CommitCall, END, Entry, ReportedOutcome};
 use retrial_plan::{BugIn, Cause, RecordAt};
 use retrial_types::TopicPartition;
 
-use crate::diagnosis::case::Case;
+use crate::diagnosis::{case::Case, causes::failures_like};
 
 type Remedy = Option<&'static str>;
 
@@ -113,6 +115,16 @@ impl<'a> Seen<'_, 'a> {
         let has_commits =
             || !case.group(of).commit_calls.is_empty() || self.commits_in_transactions();
         match violation.cause {
+            NotCommitted | ReprocessedAfterHandover if self.commits_finished_offsets() => Some(
+                "Commit the offset of the next record, which is that of the finished one plus one. \
+                 Every commit had the offset of a finished record.",
+            ),
+            HandlerFails
+                if case.runs_programs(of)
+                    && self.events().all(|it| failures_like(case, of, it) < 2) =>
+            {
+                None
+            }
             NotCommitted if has_commits() => {
                 (self.commits().count() == 1).then_some("Retry a commit that fails.")
             }
@@ -371,6 +383,26 @@ impl<'a> Seen<'_, 'a> {
                     .any(|it| it.partition == record.partition && it.offset > record.offset)
             })
         })
+    }
+
+    /// True if the group has made several commits, and each had the offset of a record that was finished by then. A single
+    /// one may only have been overtaken by the work.
+    fn commits_finished_offsets(&self) -> bool {
+        let calls = &self.case.group(self.of).commit_calls;
+        let is_finished =
+            |call: &CommitCall<'_>, PartitionOffset { partition, offset }: &PartitionOffset| {
+                let entries = self
+                    .case
+                    .consumption
+                    .group(self.of)
+                    .and_then(|it| it.get(partition)?.get(offset));
+                entries
+                    .into_iter()
+                    .flatten()
+                    .any(|entry| entry.processed.first().is_some_and(|done| *done < call.invoked))
+            };
+        calls.iter().filter(|call| !call.offsets.is_empty()).count() > 1
+            && calls.iter().all(|call| call.offsets.iter().all(|offset| is_finished(call, offset)))
     }
 
     fn commits_after_work(&self) -> bool {

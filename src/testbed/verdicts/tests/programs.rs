@@ -95,7 +95,53 @@ const HANDOVERS: &str = "
     * billing/1 ends => billing/1 leaves closed; billing/1 fails-with KeyError
     = reprocessed-after-restart billing effect-at-most-once 0@0
     * billing/1 ends => billing/1 tries-to-commit 1; billing/1 gives-up orders-0
-    = reprocessed-after-rebalance billing effect-at-most-once 0@0";
+    = reprocessed-after-rebalance billing effect-at-most-once 0@0
+    Without a reason, only what follows tells a close from a timeout.
+    * billing/1 ends => billing/1 leaves unstated; billing/1 ends
+    = reprocessed-after-handover billing effect-at-most-once 0@0
+    * billing/1 ends => billing/1 leaves unstated; billing/1 joins 2 orders-1; billing/1 ends
+    = reprocessed-after-rebalance billing effect-at-most-once 0@0
+
+    # a client leaves without a reason while its program is still at work
+    is-a-program
+    shop acks 0
+    billing/1 starts 0 committed
+    billing/1 polls 0
+    wait 300000
+    billing/1 leaves unstated
+    billing/1 processes 0
+    billing/1 ends
+    billing/2 starts 0 committed
+    billing/2 polls 0
+    billing/2 processes 0
+    log 0
+    = reprocessed-after-rebalance billing effect-at-most-once 0@0
+    - billing/1 left the group, still at work after max.poll.interval.ms (5m)
+    - ...
+    * wait 300000 => wait 200000
+    = reprocessed-after-handover billing effect-at-most-once 0@0
+
+    # a program commits the offset of the record that it has finished
+    is-a-program
+    shop acks 0..1
+    billing/1 starts 0 committed
+    billing/1 polls 0..1
+    billing/1 processes 0
+    billing/1 commits 0
+    billing/1 processes 1
+    billing/1 commits 1
+    billing/1 ends
+    billing/2 starts 1 committed
+    billing/2 polls 1
+    billing/2 processes 1
+    log 0..1
+    = reprocessed-after-handover billing effect-at-most-once 0@1
+    > Commit the offset of the next record
+    These commits are right, and the last one is missing.
+    * billing/1 commits 1 =>
+    * billing/1 commits 0 => billing/1 commits 1; billing/1 commits 1
+    = reprocessed-after-handover billing effect-at-most-once 0@1
+    > Finish and commit";
 
 const EFFECTS: &str = "
     # two required effects, or a dead letter
@@ -469,6 +515,25 @@ const CAUSES: &str = "
     = handler-fails billing lag-drains 0@0
     * wait 60000 => billing/1 leaves poll-timeout
     = stopped-polling billing keeps-working
+
+    # a program fails once, and no longer reads the partition
+    is-a-program
+    billing/1 boots
+    b1 admits m-1 billing/1
+    billing/1 joins 1 orders-0
+    shop acks 0
+    billing/1 polls 0
+    billing/1 fails-on 0
+    billing/1 gives-up orders-0
+    billing/1 joins 2 orders-0
+    log 0
+    = partition-paused billing lag-drains 0@0
+    * billing/1 gives-up orders-0; billing/1 joins 2 orders-0 =>
+    = handler-fails billing lag-drains 0@0
+    > nothing
+    * billing/1 fails-on 0 => billing/1 fails-on 0 0
+    = handler-fails billing lag-drains 0@0
+    > Limit the attempts
 
     # a client does not notice a new partition
     is-a-program

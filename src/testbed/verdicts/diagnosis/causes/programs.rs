@@ -19,6 +19,7 @@ use super::repeated::{Completion, Repetition, why_repeated_work};
 use super::{
     lost::why_lost,
     order::why_duplicated,
+    stalled::why_stalled,
     transactions::why_aborted_despite_commit,
     unprocessed::{Missed, why_passed},
 };
@@ -384,7 +385,13 @@ pub(crate) fn why_dropped_by_program(
             && done.any(|done| *done < stop)
     });
     let has_tried_later = case.failed.get(&(group, partition, offset)) > Some(&commit);
-    if !entry.processed.is_empty() || has_tried_later || (stop != END && !has_moved_on) {
+    let mut copies = entry.outputs.iter().filter(|it| case.consumption.original(group, it) != *it);
+    let copy = copies.find_map(|it| case.ack_of(it));
+    // A commit is not premature once a retry topic has the record.
+    let is_handed_on = copy.as_ref().is_some_and(|copy| copy.event < commit);
+    if !entry.processed.is_empty()
+        || (!is_handed_on && (has_tried_later || (stop != END && !has_moved_on)))
+    {
         return None;
     }
     let mut why = vec![
@@ -396,11 +403,16 @@ pub(crate) fn why_dropped_by_program(
     let interrupted = earlier.find_map(|first| {
         Some((first, case.stop_after(&first.node, first.id).filter(|stop| *stop < poll.id)?))
     });
-    let mut copies = entry.outputs.iter().filter(|it| case.consumption.original(group, it) != *it);
     let turn = turn_of(case, group, (partition, offset), poll.id..commit);
-    let cause = if let Some(copy) = copies.find_map(|it| case.ack_of(it)) {
+    let cause = if let Some(copy) = copy {
         let says = format!("{node} forwarded it to {}", at(copy.partition, copy.offset));
         why.push(Evidence::new(copy.event, says));
+        if !case.has_passed(group, copy.partition, copy.offset)
+            && let stall = why_stalled(case, group, (copy.partition, copy.offset))
+            && stall.cause != Cause::Unexplained
+        {
+            return Some(Reason::new(stall.cause, why.into_iter().chain(stall.why)));
+        }
         let failure = failure_on_copy(case, group, &copy);
         let cause = failure.as_ref().map_or(Cause::SkippedByProgram, |_| Cause::SkippedAfterError);
         why.extend(failure);

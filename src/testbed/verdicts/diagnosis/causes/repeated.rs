@@ -4,12 +4,14 @@
 //! because no commit past it was in effect: either the commit was undone, or the earlier interval ended before the
 //! commit was made.
 
+use std::time::Duration;
+
 use retrial_history::{
     ClientEvent, Event, EventId, LeaveReason, Loss, MachineEvent, NO_RESPONSE, PositionReason,
 };
 use retrial_invariants::{Evidence, Reason};
 use retrial_model::{EffectiveOwnership, Entry, first_after, withdrawal};
-use retrial_plan::Cause;
+use retrial_plan::{Cause, Span};
 use retrial_types::{Offset, TopicPartition};
 
 use super::evidence::describe_instance;
@@ -52,6 +54,21 @@ pub(crate) struct Repetition<'r> {
 struct Attempt<'i, 'a> {
     ownership: &'i EffectiveOwnership<'a>,
     done: EventId,
+    poll: EventId,
+}
+
+impl Attempt<'_, '_> {
+    /// True if the member has left its group without a reason, while it had been working on the record for longer than its
+    /// client allows between two polls.
+    fn has_timed_out(&self, case: &Case<'_>) -> bool {
+        let limit = case.history.setup.longest_poll_interval;
+        self.ownership.ended.is_some_and(|left| {
+            let held = left.at.saturating_sub(case.history.event(self.poll).at);
+            withdrawal(left) == Some(&LeaveReason::Unstated)
+                && left.id < self.done
+                && Duration::from_nanos(held) >= limit
+        })
+    }
 }
 
 /// The cause of a repetition, and the event that made it inevitable.
@@ -60,8 +77,8 @@ type TurningPoint<'a> = (Cause, &'a Event);
 /// The diagnosis of a repetition. Evidence is built lazily, because only the first record of a violation needs it.
 pub(crate) struct RepetitionCause<'i, 'a> {
     pub cause: Cause,
-    /// The event that made it inevitable, and the earlier and the later ownership interval.
-    events: Option<(&'a Event, [&'i EffectiveOwnership<'a>; 2])>,
+    /// The event that made it inevitable, and the earlier and the later completion.
+    events: Option<(&'a Event, [Attempt<'i, 'a>; 2])>,
 }
 
 pub(crate) fn why_repeated_work<'i, 'a>(
@@ -80,7 +97,7 @@ pub(crate) fn why_repeated_work<'i, 'a>(
     let attempts = done.map(|completion| {
         let member = &case.history.event(completion.event).node;
         let ownership = case.effective_ownerships.of(group, partition, member, completion.poll)?;
-        Some(Attempt { ownership, done: completion.event })
+        Some(Attempt { ownership, done: completion.event, poll: completion.poll })
     });
     let [Some(one), Some(other)] = attempts else { return unexplained };
     let (earlier, later) = match one.ownership.began.id <= other.ownership.began.id {
@@ -91,16 +108,13 @@ pub(crate) fn why_repeated_work<'i, 'a>(
         return match lost_response(case, group, &done) {
             Some(event) => RepetitionCause {
                 cause: Cause::ResponseLost,
-                events: Some((event, [earlier.ownership, later.ownership])),
+                events: Some((event, [earlier, later])),
             },
             None if case.runs_programs(group) => match done[0].poll == done[1].poll {
                 true => RepetitionCause { cause: Cause::RepeatedByProgram, events: None },
                 false => RepetitionCause {
                     cause: Cause::Rewound,
-                    events: Some((
-                        case.history.event(done[1].poll),
-                        [earlier.ownership, later.ownership],
-                    )),
+                    events: Some((case.history.event(done[1].poll), [earlier, later])),
                 },
             },
             None => unexplained,
@@ -113,7 +127,7 @@ pub(crate) fn why_repeated_work<'i, 'a>(
         turns.into_iter().flatten().min_by_key(|(_, event)| event.id)
     });
     let Some((cause, event)) = turn else { return unexplained };
-    RepetitionCause { cause, events: Some((event, [earlier.ownership, later.ownership])) }
+    RepetitionCause { cause, events: Some((event, [earlier, later])) }
 }
 
 /// Returns an earlier poll of the record whose work the same process may have had in progress when it received the record
@@ -141,15 +155,21 @@ fn lost_response<'a>(case: &Case<'a>, group: &str, done: &[Completion; 2]) -> Op
 
 impl RepetitionCause<'_, '_> {
     pub(crate) fn reason(&self, case: &Case<'_>, group: &str) -> Reason {
-        let Some((event, [earlier, later])) = self.events else { return self.cause.into() };
+        let Some((event, attempts)) = self.events else { return self.cause.into() };
+        let [earlier, later] = attempts.map(|attempt| attempt.ownership);
+        let is_end = earlier.ended.is_some_and(|ended| ended.id == event.id);
         let shared = describe_instance(case, group, [earlier.member, later.member]);
         let shared = shared.filter(|_| self.cause == Cause::Fenced);
-        let mut why =
-            vec![Evidence::new(event.id, shared.unwrap_or_else(|| describe_event(case, event)))];
+        let timeout = (is_end && attempts[0].has_timed_out(case)).then(|| {
+            let (node, limit) = (&event.node, Span(case.history.setup.longest_poll_interval));
+            format!("{node} left the group, still at work after max.poll.interval.ms ({limit})")
+        });
+        let says = shared.or(timeout).unwrap_or_else(|| describe_event(case, event));
+        let mut why = vec![Evidence::new(event.id, says)];
         if later.began.id != earlier.began.id {
             why.push(evidence_of(case, later.began));
         }
-        if earlier.ended.is_some_and(|ended| ended.id == event.id) {
+        if is_end {
             why.extend(describe_fault(case, earlier));
             why.extend(describe_rebalance(case, group, earlier));
         }
@@ -219,7 +239,12 @@ fn lost_partition<'a>(
     }
     let members = [earlier, later].map(|attempt| &**attempt.ownership.member);
     let has_stopped = matches!(ended.kind.machine(), Some(MachineEvent::Stopped { .. }));
-    let closed = matches!(withdrawal(ended), Some(LeaveReason::Closed | LeaveReason::Unsubscribed));
+    let stop = stop_before_rejoining(case, group, ended);
+    let closed = match withdrawal(ended) {
+        Some(LeaveReason::Closed | LeaveReason::Unsubscribed) => true,
+        Some(LeaveReason::Unstated) => stop.is_some() && !earlier.has_timed_out(case),
+        _ => false,
+    };
     let is_revoked = matches!(ended.kind.client(), Some(ClientEvent::Revoked { .. }));
     let has_tried_to_commit = case.group(group).commit_calls.iter().any(|call| {
         **call.member == *members[0]
@@ -230,7 +255,7 @@ fn lost_partition<'a>(
                 .any(|upto| upto.partition == *record.partition && upto.offset > record.offset)
     });
     // A program that fails may close its consumer too, and a library leaves the group after a poll timeout.
-    let is_orderly = match stop_before_rejoining(case, group, ended) {
+    let is_orderly = match stop {
         Some(loss) => loss == Loss::Nothing && (has_stopped || closed || is_revoked),
         None => is_revoked,
     };

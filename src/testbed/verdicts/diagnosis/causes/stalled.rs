@@ -46,7 +46,19 @@ pub(crate) fn why_stalled(
             // A handler that has failed and then makes no further attempt does not keep failing.
             let obstacle = match obstacle(case, group, since) {
                 known @ (None | Some(Reason { cause: Cause::HandlerFails, .. })) => {
-                    blocked_owner(case, group, partition).or(known)
+                    let failure = known.as_ref().and_then(|known| known.why.first());
+                    let paused = failure
+                        .filter(|failure| {
+                            failures_like(case, group, case.history.event(failure.event)) == 1
+                        })
+                        .and_then(|failure| {
+                            let idle = idle_owner(case, group, partition)?;
+                            Some(Reason::new(
+                                idle.cause,
+                                idle.why.into_iter().chain([failure.clone()]),
+                            ))
+                        });
+                    blocked_owner(case, group, partition).or(paused).or(known)
                 }
                 other => other,
             };
@@ -61,6 +73,18 @@ pub(crate) fn why_stalled(
         .or_else(|| idle_owner(case, group, partition))
         .or_else(|| added_unnoticed(case, group, partition))
         .unwrap_or_else(|| Cause::Unexplained.into())
+}
+
+/// Returns how often the group has failed on the record of this failure; 0 for any other event.
+pub(crate) fn failures_like(case: &Case<'_>, group: &str, failure: &Event) -> usize {
+    fn record_of(event: &Event) -> Option<(&TopicPartition, Offset)> {
+        let ProgramEvent::ProcessingFailed { partition, offset, .. } = event.kind.program()? else {
+            return None;
+        };
+        Some((partition, *offset))
+    }
+    let failed = case.events_of_members(group, ..).filter_map(record_of);
+    failed.filter(|record| Some(*record) == record_of(failure)).count()
 }
 
 /// Checks whether the partition was added after a real program had joined, and no member has ever owned it.
