@@ -127,6 +127,7 @@ pub struct CausedOutput {
     /// anything but null. {now+30m} is a time that far ahead of the clock, {now~1h} is rounded down to the hour, and
     /// {kept:now} may be from an earlier record.
     /// {$payment} is a generated id or a sequence number: the same in all outputs of one record, and in no other's.
+    /// {$same:pin} is the same in all outputs of one record, and other records may have it too.
     /// {any:paid:free} is one of those words. {serial} depends on the record, and must be as in the serial run. So must
     /// {+25}, a number that each record increases by 25, and any header of a request that is not listed. In a name, *
     /// stands for any text. A list whose elements are named without their indices is a batch: each is an output of its own.

@@ -18,6 +18,9 @@ use crate::judge::{
     unexpected::Remains,
 };
 
+/// Begins the name of a variable whose value several records may have: `{$same:pin}`.
+pub(crate) const NOT_UNIQUE: &str = "same:";
+
 /// The length from which two generated words are not equal by chance.
 const MIN_LENGTH: usize = 8;
 /// The length from which that goes for numbers, which two sequences may both have reached.
@@ -89,6 +92,9 @@ pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)
                 );
                 report(binding, what, all.any(|own| own.is_incidental || is_random(&own.value)));
             }
+        }
+        if variable.starts_with(NOT_UNIQUE) {
+            continue;
         }
         for (binding, what) in values.values().filter_map(shared).chain(unlike_ids(&values)) {
             report(binding, what, false);

@@ -250,7 +250,7 @@ impl Runs<'_> {
     fn pair_named<'o>(&self, all: &'o [Vec<Observed<'o>>; 2]) -> Result<Pairs<'o>, Obstacle> {
         let mut pairs = Pairs::new();
         for (class, [one, other]) in self.by_class(all, true) {
-            if let Class::Generated(source, number) = class {
+            if let Class::Generated(..) = class {
                 if one.len() != other.len() {
                     let late = self.runs.iter().zip(all).flat_map(|(run, outputs)| {
                         outputs.iter().filter_map(|output| run.excess_delay(output))
@@ -261,9 +261,9 @@ impl Runs<'_> {
                         )));
                     }
                     return Err(Obstacle::Disagreement(format!(
-                        "input {number} of {source} has {} outputs at {} in one serial run, and {} in the other",
-                        one.len(),
+                        "the number of outputs at {} for the same input is {} in one serial run, and {} in the other",
                         self.name,
+                        one.len(),
                         other.len()
                     )));
                 }

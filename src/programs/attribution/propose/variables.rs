@@ -2,6 +2,7 @@
 //!
 //! Such an id is another for each record. So may be a time or a duration, which stay masked because they look different. The id of
 //! a poll does not, and neither does an id that collides under load. So both become variables, and the judge asks about them.
+//! Any other masked value that two outputs of a record share, such as a PIN, becomes a variable that records may have in common.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use crate::judge::{
     ledger::last_name,
     spec::SerialOutput,
     template::{MASKED, has_placeholder, map_words, skeleton, words},
-    variables::{Owner, is_random},
+    variables::{NOT_UNIQUE, Owner, is_random},
 };
 
 /// The fewest letters and digits that are random in an id. With fewer, two records of a check would have one by chance.
@@ -32,6 +33,8 @@ struct Place<'m> {
     /// The pattern of that word, such as `pay_{*}`.
     pattern: String,
     is_incidental: bool,
+    /// True if each owner has another value.
+    is_unique: bool,
     values: BTreeMap<Owner, &'m str>,
     /// The seconds from its first write to its last.
     elapsed: f64,
@@ -39,8 +42,44 @@ struct Place<'m> {
 
 /// `matches` has the outputs of a serial run, by the index of their cause.
 pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<SerialOutput>>) {
-    let all = matches.iter().flat_map(|(index, own)| places(*index, &contract.causes[*index], own));
-    let mut places = Vec::from_iter(all);
+    add_ids(contract, matches);
+    add_shared_values(contract, matches);
+}
+
+/// Makes a variable of each value that is still masked, and is equal in two outputs of every record.
+fn add_shared_values(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<SerialOutput>>) {
+    let mut by_values = BTreeMap::<_, Vec<_>>::new();
+    for place in all_places(contract, matches).into_iter().filter(|place| !place.is_incidental) {
+        let is_of_records = place.values.keys().all(|owner| matches!(owner, Owner::Record(_)));
+        if is_of_records && BTreeSet::from_iter(place.values.values()).len() > 1 {
+            by_values.entry(place.values.clone()).or_default().push(place);
+        }
+    }
+    let mut shared = Vec::from_iter(by_values.into_values());
+    shared.retain(|places| places.iter().any(|place| place.cause != places[0].cause));
+    // The values are random, and the names must not be.
+    shared.sort_by_key(|places| (places[0].cause, places[0].field.clone(), places[0].word));
+    let mut taken = BTreeSet::new();
+    for places in shared {
+        let sample = contract.causes[places[0].cause].sample.clone();
+        let name = places[0].names().find(|name| taken.insert((sample.clone(), name.clone())));
+        let variable = format!("{{${NOT_UNIQUE}{}}}", name.expect("the names do not end"));
+        for place in &places {
+            place.replace(contract, &place.pattern.replacen(MASKED, &variable, 1));
+        }
+    }
+}
+
+fn all_places<'m>(
+    contract: &ContractPlan,
+    matches: &'m BTreeMap<usize, Vec<SerialOutput>>,
+) -> Vec<Place<'m>> {
+    matches.iter().flat_map(|(index, own)| places(*index, &contract.causes[*index], own)).collect()
+}
+
+fn add_ids(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<SerialOutput>>) {
+    let mut places = all_places(contract, matches);
+    places.retain(|place| place.is_unique);
     // An id comes before the words that contain it, and a serial key before its references.
     places.sort_by_key(|place| {
         (place.values.values().next().map(|value| value.len()), !place.is_incidental)
@@ -61,28 +100,21 @@ pub(super) fn add(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<Ser
         if uses.is_empty() && !is_id() {
             continue;
         }
-        let stem = last_name(&id.field).replace(|character: char| !character.is_alphanumeric(), "");
-        let mut names =
-            [stem.clone()].into_iter().chain((2..).map(|count| format!("{stem}{count}")));
         let is_free = |name: &String| {
             named.get(name).into_iter().flatten().all(|other| id.may_continue(other, contract))
         };
-        let name = names.find(is_free).expect("the names do not end");
+        let name = id.names().find(is_free).expect("the names do not end");
         let prefix = id.pattern.split('{').next().unwrap_or_default();
         let suffix = id.pattern.rsplit('}').next().unwrap_or_default();
         for place in uses.iter().chain([&id]) {
             let (head, tail) = id.within(place).unwrap_or_default();
-            let own = format!("{head}{prefix}{{${name}}}{suffix}{tail}");
-            let pattern = &mut contract.causes[place.cause].content[&place.field];
-            *pattern = map_words(pattern, |at, word| {
-                if at == place.word { &own } else { word }.to_owned()
-            });
+            place.replace(contract, &format!("{head}{prefix}{{${name}}}{suffix}{tail}"));
         }
         named.entry(name).or_default().push(id);
     }
 }
 
-/// Returns those that are another for each owner. The id of a trace may be new in each attempt, and refers to nothing.
+/// Returns the masked words of an output. The id of a trace may be new in each attempt, and refers to nothing.
 fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -> Vec<Place<'m>> {
     let is_tracing =
         |field: &str| ["trace", "span", "b3"].iter().any(|mark| last_name(field).contains(mark));
@@ -103,7 +135,8 @@ fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -
         let values: BTreeMap<_, _> = values.collect::<Option<_>>()?;
         let second = matches.get(1).filter(|_| values.len() > 1)?;
         let count = if second.entry.is_some() { values.len() } else { matches.len() };
-        (BTreeSet::from_iter(values.values()).len() == count).then(|| Place {
+        Some(Place {
+            is_unique: BTreeSet::from_iter(values.values()).len() == count,
             cause: index,
             output: cause.output.clone(),
             field: field.clone(),
@@ -118,6 +151,20 @@ fn places<'m>(index: usize, cause: &CausedOutput, matches: &'m [SerialOutput]) -
 }
 
 impl<'m> Place<'m> {
+    /// Returns the names for its variable, the best first.
+    fn names(&self) -> impl Iterator<Item = String> + use<> {
+        let stem =
+            last_name(&self.field).replace(|character: char| !character.is_alphanumeric(), "");
+        [stem.clone()].into_iter().chain((2..).map(move |count| format!("{stem}{count}")))
+    }
+
+    /// Gives it another pattern in the contract.
+    fn replace(&self, contract: &mut ContractPlan, new: &str) {
+        let pattern = &mut contract.causes[self.cause].content[&self.field];
+        *pattern =
+            map_words(pattern, |at, word| if at == self.word { new } else { word }.to_owned());
+    }
+
     /// Returns its values without what they all begin and end with: `17` for `INV-17.pdf`. A number stays whole.
     fn cores(&self) -> Vec<&'m str> {
         let mut cores = Vec::from_iter(self.values.values().copied());

@@ -797,6 +797,20 @@ fn a_generated_id_has_one_value_in_each_attempt() {
     }
 }
 
+proptest::proptest! {
+    /// The values are too short for ids, so two records may have the same one.
+    #[test]
+    fn a_value_that_the_outputs_of_a_record_share_stays_equal(stored in 0..3_u64, sent in 0..3_u64) {
+        let pin = |now: u64| 1000 + now * 7919 % 8999;
+        let writes = |record, stored, sent| {
+            format!("locker id=order-{record} pin={}; POST id=order-{record} code={}", pin(stored), pin(sent))
+        };
+        let rest = format!("3; {}", writes(3, 401 + stored, 401 + sent));
+        let verdict = judge_with("", |record, now| writes(record, now, now), &ALL[..3], &rest);
+        proptest::prop_assert_eq!(verdict.is_empty(), stored == sent, "{}", verdict);
+    }
+}
+
 #[test]
 fn a_generated_id_or_a_sequence_number_belongs_to_one_record() {
     let question = r#"mask."POST" = ["ref"]"#;
