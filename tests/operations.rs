@@ -517,6 +517,71 @@ fn a_partition_returns_while_its_error_is_being_retried() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_partition_returns_while_it_is_paused_for_a_retry() {
+    check("pauses", 0, "--only=handover-in-outage");
+    let report = check("pauses", 1, "--only=handover-in-outage --fail-fast --env=BUG=yes");
+    assert_has(&report, &["✗ billing stalls (partition-paused)"]);
+    assert!(!report.contains(":fault-"), "{report}");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_error_response_has_the_statuses_of_a_gateway() {
+    check("drops_status", 0, "--only=error --env=STATUS=422");
+    for status in [408, 502, 504] {
+        let report = check("drops_status", 1, &format!("--only=error --env=STATUS={status}"));
+        assert_has(&report, &["✗ billing loses work", &format!("got {status}")]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_outage_that_ends_before_the_program_gives_up_is_listed() {
+    let gap = "what billing does when it gives up";
+    assert_has(&check("drops_status", 0, "--only=unavailable --env=STATUS=422 --verbose"), &[gap]);
+    let report = check("drops_status", 1, "--only=unavailable --env=STATUS=503 --verbose");
+    assert!(!report.contains(gap), "{report}");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_key_is_updated_before_and_after_an_operator_acts() {
+    let story = ["new", "paid"]
+        .map(|state| SAMPLE.replace(r#""amount": 25"#, &format!(r#""state": "{state}""#)));
+    for fault in ["add-partitions", "recreate-topic"] {
+        let only = format!("--only={fault}");
+        let flags = [
+            "--env=MODE=versions",
+            "--records",
+            &story[0],
+            "--records",
+            &story[1],
+            &only,
+            "--pairs=0",
+        ];
+        let more = [
+            "--set=groups.billing.members=1",
+            "--expect=survives-operators",
+            "--expect=file*=best-effort",
+        ];
+        let (project, flags) =
+            (Project::new(&[("main.py", PROGRAM)]), [&flags[..], &more].concat());
+        project.check(0, &flags);
+        let report = project.check(1, &[&flags[..], &["--env=BUG=yes", "--fail-fast"]].concat());
+        assert_has(&report, &["✗ billing loses work"]);
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_finding_stays_if_longer_serial_runs_cannot_be_judged() {
+    let report = check("fills_queue", 1, "--only=error,unavailable --fail-fast");
+    assert_has(&report, &["FAIL", "billing loses work", "Queue full"]);
+    assert!(!report.contains("INTERRUPTED"), "{report}");
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_record_that_is_stored_for_a_late_retry_has_no_dead_letter_and_no_duplicate() {
     for (place, name) in [("topic", "topic jobs"), ("table", "table jobs in jobs.db")] {
         let flags = format!("--only=error --env=IN={place} --env=DELAY=120");

@@ -3,7 +3,7 @@
 use std::{cell::OnceCell, sync::Arc, time::Duration};
 
 use retrial_history::{
-    EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, Standing, TrialEvent,
+    Event, EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, Standing, TrialEvent,
 };
 use retrial_host::run_observed;
 use retrial_plan::{Action, End, EventName, Expectation, Guarantee, Plan, Span, Trigger, Untested};
@@ -14,6 +14,7 @@ use retrial_types::SortedSet;
 use retrial_verdicts::{Trial, TrialEnd, Verdict, Violation};
 
 use crate::claims::{Judgement, Origin, Symptom, deviation};
+use crate::coverage::untested;
 use crate::faults::{Injection, step, when};
 use crate::outputs::{Remarks, is_surprising, remarks};
 use crate::points::{Point, activities, points, successions};
@@ -76,6 +77,8 @@ pub(crate) struct Tried {
     pub early: Vec<String>,
     /// The groups that have lost a member, because it exited without an error.
     pub exited: Vec<String>,
+    /// What its fault was meant to test and has not, as a noun phrase.
+    pub gap: Option<String>,
 }
 
 impl Tried {
@@ -90,7 +93,7 @@ impl Tried {
                 *judgement = Judgement::Skipped;
             }
         }
-        Tried { is_incidental: true, remarks: Remarks::new(), ..self }
+        Tried { is_incidental: true, remarks: Remarks::new(), gap: None, ..self }
     }
 
     /// True if the record of a violation is from an earlier round, and another fault than its own may have caused it.
@@ -285,7 +288,9 @@ impl Attempt {
             let questions = attempt.answerable(questions.collect(), &unjudged);
             let shows_only_stalls = attempt.shows_only_stalls();
             let verdicts = RoundVerdicts { stage, trial, model, is_own: &is_own, questions: &questions, unjudged: &unjudged, shows_only_stalls, start: starts[index], earlier: &starts[..index], is_last, tolerated };
+            let gap = has_fired.then(|| untested(stage, attempt.round(), trial, start..end)).flatten();
             Tried {
+                gap,
                 // Violations after a bug are its consequences.
                 judgements: if is_bug { Vec::new() } else { verdicts.judgements() },
                 questions,
@@ -424,14 +429,14 @@ fn sends(trial: &Trial) -> SortedSet<String> {
 
 fn exited(trial: &Trial) -> Vec<String> {
     let has_exited = |member: &String| {
-        let mut own = trial
-            .history
-            .events
-            .iter()
-            .filter(|it| *it.node == **member)
-            .filter_map(|it| it.kind.machine());
-        own.rfind(|it| matches!(it, MachineEvent::Started { .. } | MachineEvent::Stopped { .. }))
-            == Some(&MachineEvent::Stopped { loss: Loss::Nothing })
+        let own = trial.history.events.iter().filter(|it| *it.node == **member).rev();
+        let mut since_start =
+            own.take_while(|it| !matches!(it.kind.machine(), Some(MachineEvent::Started { .. })));
+        let is_asked =
+            |it: &Event| matches!(it.kind.program(), Some(ProgramEvent::Terminating { .. }));
+        !since_start.clone().any(is_asked)
+            && since_start
+                .any(|it| it.kind.machine() == Some(&MachineEvent::Stopped { loss: Loss::Nothing }))
     };
     let groups = trial
         .plan

@@ -65,7 +65,10 @@ pub(crate) fn difference_of_full_runs(stage: &Stage, options: &Options) -> Optio
     let difference = contracts.find_map(|(name, setup)| {
         let brief = &stage.setup.contracts.get(name)?.contract;
         if let Some(problem) = &setup.problem {
-            return Some(format!("{name} cannot be judged, because {problem}"));
+            return Some(format!(
+                "{name} cannot be judged, because {}",
+                problem.trim_end_matches('.')
+            ));
         }
         let [old, new] =
             [brief, &setup.contract].map(|own| toml::to_string(own).unwrap_or_default());

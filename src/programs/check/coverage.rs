@@ -1,11 +1,17 @@
 //! Counts what a check has tried against the space, and says what it has not.
 
-use retrial_harness::report::{self, Share};
-use retrial_types::SortedMap;
+use std::{ops::Range, time::Duration};
 
+use retrial_harness::report::{self, Share};
+use retrial_history::{EventId, ProgramEvent, TrialEvent};
+use retrial_plan::{EventName, GIVES_UP_WITHIN, Span};
+use retrial_types::SortedMap;
+use retrial_verdicts::Trial;
+
+use crate::faults::statuses;
 use crate::options::Options;
 use crate::rounds::Round;
-use crate::space::Fault;
+use crate::space::{Fault, Length};
 use crate::stage::Stage;
 
 pub(crate) const OF_OTHER_SHARDS: &str = "the faults of other shards";
@@ -83,5 +89,42 @@ impl Coverage {
             random: self.random,
             untried: self.untried(options),
         }
+    }
+}
+
+/// Returns what a round's first fault has not reached in these events of its trial, which begin with the fault.
+pub(crate) fn untested(
+    stage: &Stage,
+    round: &Round,
+    trial: &Trial,
+    events: Range<EventId>,
+) -> Option<String> {
+    let fault = round.faults.first()?;
+    let (began, point) = (trial.history.event(events.start).at, &fault.point);
+    let later = trial.history.events.iter().skip(events.start.0 as usize);
+    let mut later = later.take_while(|event| event.id < events.end);
+    match fault.length {
+        Length::Patience => {
+            let gave_up = TrialEvent::Milestone { name: EventName::GaveUp };
+            let end = later.find(|event| event.kind.trial() == Some(&gave_up))?;
+            (Duration::from_nanos(end.at - began) >= GIVES_UP_WITHIN).then(|| {
+                let (actor, limit) = (&point.kind.actor, Span(GIVES_UP_WITHIN));
+                format!("what {actor} does when it gives up (it still had work after an outage of {limit})")
+            })
+        }
+        Length::EachStatus => {
+            let failed = later.filter(|event| {
+                Some(&*event.node) == point.peer.as_deref()
+                    && matches!(
+                        event.kind.program(),
+                        Some(ProgramEvent::Called { has_worked: false, .. })
+                    )
+            });
+            let left = statuses(stage).iter().skip(failed.count()).map(u16::to_string);
+            let left = Vec::from_iter(left).join(", ");
+            (!left.is_empty())
+                .then(|| format!("status {left} ({point}: too few requests in a row)"))
+        }
+        _ => None,
     }
 }

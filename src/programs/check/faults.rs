@@ -23,6 +23,9 @@ const COMPACTION: Span = Span::from_millis(25_000);
 const STOPS_WITHIN: Duration = Duration::from_secs(35);
 const OPERATION: Duration = Duration::from_secs(10);
 
+/// The statuses of an error response. The others come from a gateway or a proxy in front of the service.
+const STATUSES: [u16; 4] = [500, 408, 502, 504];
+
 /// The records of each source in a handover: ten stories, so that some are in the partitions that move.
 pub(crate) const HANDED_OVER: u64 = 30;
 /// The time that a handover allows for a start or a rebalance, and again for the records after it.
@@ -54,7 +57,22 @@ impl fmt::Display for Injection {
     }
 }
 
+/// Returns the statuses of [`Length::EachStatus`]. Paced input has tried the first in rounds of its own.
+pub(crate) fn statuses(stage: &Stage) -> &'static [u16] {
+    &STATUSES[usize::from(stage.plan.run.paced)..]
+}
+
 impl Injection {
+    /// Returns it with each status in turn, if it is an error response of a service that may be behind a gateway.
+    pub fn with_each_status(&self, stage: &Stage) -> Injection {
+        use ServiceKind::{Elasticsearch, Http, SchemaRegistry};
+        let peer = self.point.peer.as_deref().filter(|name| stage.plan.is_simulated_service(name));
+        let kind = peer.map(|name| stage.plan.services[name].kind);
+        let applies = self.fault == Fault::Error
+            && matches!(kind, Some(Http | SchemaRegistry | Elasticsearch));
+        Injection { length: if applies { Length::EachStatus } else { self.length }, ..self.clone() }
+    }
+
     /// True if it applies to its point and the plan.
     pub fn applies(&self, stage: &Stage) -> bool {
         self.steps(stage, Load::Burst, "", None).is_some()
@@ -311,9 +329,7 @@ impl Site<'_> {
             }
             Fault::Pause => self.at(Basic::Pause, own, self.lasts),
             Fault::Rebalance => self.at(Basic::Stop, other()?, RESTART),
-            Fault::Handover if has_other && self.stage.has_stories() && !plan.has_event_time() => {
-                self.handover()
-            }
+            Fault::Handover if has_other && self.stage.splits_stories() => self.handover(),
             Fault::RollingDeploy => [
                 self.at(Basic::Stop, own, RESTART),
                 self.then(0, Basic::Stop, other()?, Span(3 * RESTART.0), RESTART),
@@ -323,13 +339,14 @@ impl Site<'_> {
             Fault::TerminateInOutage => in_outage(Basic::Stop, own, Length::Timeouts)?,
             Fault::RebalanceInOutage => in_outage(Basic::Stop, other()?, Length::Timeouts)?,
             // The member that works takes over the other's partitions, loses them, and has them again when the outage ends.
+            // The other then stays away, because it would do the work that waits for a retry there.
             Fault::HandoverInOutage => {
                 let (other, turn) = (other()?, self.stage.session + SETTLES_WITHIN);
                 let second = INTO_OUTAGE.0 + turn + 2 * SETTLES_WITHIN;
                 [
                     outage(Span(second + turn))?,
                     self.then(0, Basic::Stop, other.clone(), INTO_OUTAGE, Span(turn)),
-                    self.then(1, Basic::Stop, other, Span(second), Span(turn + SETTLES_WITHIN)),
+                    vec![step(None, self.after(Span(second)), Action::Stop { node: other })],
                 ]
                 .concat()
             }
@@ -386,6 +403,7 @@ impl Site<'_> {
         };
         let calls = |fault, lasts| calls_to(kind.what.to_string(), fault, lasts);
         Some(match fault {
+            Fault::Error if self.length == Length::EachStatus => self.each_status(&peer),
             Fault::Error if plan.can_fail_calls(name) => calls(Basic::FailCalls, self.lasts),
             Fault::Unavailable if is_service => calls(Basic::Unavailable, self.lasts),
             // Each sample may have error handling of its own, which an outage does not reach behind a record that is retried.
@@ -416,6 +434,26 @@ impl Site<'_> {
             }
             _ => return None,
         })
+    }
+
+    /// Lets the first attempt of one request fail for each status. A service applies such faults in the order of their steps.
+    fn each_status(&self, service: &NodeRef) -> Vec<Step> {
+        let each = statuses(self.stage).iter().enumerate().map(|(index, &status)| {
+            let action = Action::FailCalls {
+                node: service.clone(),
+                lasts: self.lasts,
+                status: Some(status),
+                calls: Some(1),
+                to: Some(self.point.kind.what.to_string()),
+                repeats: false,
+                once: true,
+            };
+            match index {
+                0 => step(Some(self.id), self.trigger.clone(), action),
+                _ => step(None, self.after(Span::default()), action),
+            }
+        });
+        each.collect()
     }
 
     fn service_kind(&self) -> Option<ServiceKind> {

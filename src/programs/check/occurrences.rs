@@ -52,15 +52,16 @@ impl Occurrences {
         if round.load.ends_at_fault() { first() } else { round }
     }
 
-    /// Returns the rounds of a fault for the occurrences of its point, up to the limit, and one with a batch.
-    pub fn rounds_of(&self, fault: &Injection) -> Vec<Round> {
+    /// Returns the rounds of a fault for the occurrences of its point, up to the limit, and one with a batch. Each
+    /// request of that one can fail with another status.
+    pub fn rounds_of(&self, fault: &Injection, stage: &Stage) -> Vec<Round> {
         let mut all = Vec::from_iter(self.each(fault).take(MAX_OCCURRENCES));
         let count = all.len() as u64;
         // A later sample may overtake the retry of a write.
         if fault.fault == Fault::Error && fault.point.is_write && self.0.len() > 1 {
             all.extend((1..=count).map(|count| Round::of(fault, count, Load::Trickle)));
         }
-        all.extend((count > 0).then(|| Round::of(fault, 1, Load::Batch)));
+        all.extend((count > 0).then(|| Round::of(&fault.with_each_status(stage), 1, Load::Batch)));
         all
     }
 

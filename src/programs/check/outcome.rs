@@ -117,6 +117,8 @@ pub struct Outcome {
     pub(crate) is_unfinished: bool,
     /// Set if a trial has outputs that brief serial runs lack, until full ones have confirmed the contracts.
     pub(crate) unconfirmed: Option<Arc<Stage>>,
+    /// What longer serial runs have shown, if that has kept them from judging the findings again.
+    pub(crate) of_longer_runs: Option<String>,
     /// The titles of the failures that a further trial has yet to confirm.
     pub(crate) suspected: SortedSet<String>,
     /// The titles of the violations that a further trial has explained, each with the reason.
@@ -214,6 +216,7 @@ impl Outcome {
             is_cut_short: true,
             is_unfinished: true,
             unconfirmed: None,
+            of_longer_runs: None,
             suspected: SortedSet::new(),
             withdrawn: SortedMap::new(),
             selected: 0,
@@ -279,6 +282,8 @@ impl Outcome {
     /// Adds a round. Those without faults must come first, and all single faults before the pairs.
     pub(crate) fn add(&mut self, tried: &Tried) {
         self.add_results(tried);
+        let gap = tried.gap.clone().filter(|gap| !self.coverage.gaps.contains(gap));
+        self.coverage.gaps.extend(gap);
         if tried.is_surprising && tried.attempt.stage.has_brief_serial_runs() {
             self.unconfirmed.get_or_insert_with(|| Arc::clone(&tried.attempt.stage));
         }

@@ -79,6 +79,8 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
             || stage.source_of(&it.point.kind.what).is_some_and(|it| stage.judges_extras(it));
         let load = match it.fault {
             Fault::Backlog if !has_extras() => Load::Whole,
+            // A key then has records in its old partition and in its new one.
+            Fault::AddPartitions if stage.splits_stories() => Load::Interleaved,
             _ if it.point == Point::early_commit(&it.point.kind.actor) => Load::Steady,
             // A partition takes a moment to go offline, and a burst would be over by then.
             Fault::KillInOutage
@@ -94,7 +96,12 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         Round { faults: vec![it], load }
     });
     let mut rounds: Vec<_> = rounds.collect();
-    rounds.extend(at_last_record(stage, &rounds));
+    let at_last_record = at_last_record(stage, &rounds);
+    // Unpaced input has no round with a batch, which otherwise has the statuses.
+    for round in rounds.iter_mut().filter(|_| !stage.plan.run.paced) {
+        round.faults[0] = round.faults[0].with_each_status(stage);
+    }
+    rounds.extend(at_last_record);
     rounds.extend(interleaved(stage, &rounds));
     rounds.extend(within_stories(stage, points));
     // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
@@ -181,7 +188,7 @@ fn within_stories(stage: &Stage, points: &[Point]) -> Vec<Round> {
 
 /// Returns the first brief round of each fault once more, with entities that get records before it, during it and after it.
 fn interleaved(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
-    if !stage.has_stories() || stage.plan.has_event_time() {
+    if !stage.splits_stories() {
         return Vec::new();
     }
     let brief =

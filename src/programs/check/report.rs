@@ -308,7 +308,9 @@ impl Outcome {
         let added = self.topics.iter().filter(|(_, is_added)| **is_added).map(|(name, _)| {
             format!("the scenario lacks the topic {name}, which a program asks for after a fault, so those trials have it")
         });
-        self.unreported().chain(self.questions.notes()).chain(added).chain(exits).chain(unused)
+        let longer = self.of_longer_runs.iter().map(|it| format!("in longer serial runs, {it}"));
+        let notes = self.unreported().chain(longer).chain(self.questions.notes());
+        notes.chain(added).chain(exits).chain(unused)
     }
 
     /// Says what has become of each violation that was seen, and is no finding.

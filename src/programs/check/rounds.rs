@@ -9,7 +9,7 @@ use retrial_plan::{
     Action, End, EventName, GIVES_UP_WITHIN, Irregularity, Plan, Span, SpanRange, Step, Trigger,
 };
 
-use crate::faults::{HANDED_OVER, Injection, TAKES_EFFECT, step, when};
+use crate::faults::{HANDED_OVER, Injection, TAKES_EFFECT, statuses, step, when};
 use crate::space::{Dimension, Fault, Length, Load, Sample, condition};
 use crate::stage::{MAX_LOAD, Members, RECORDS, Stage, capacity};
 
@@ -166,13 +166,25 @@ impl Round {
         self.load == Load::Whole
             || matches!(
                 self.fault(),
-                Some(Fault::Reject | Fault::AddPartitions | Fault::RecreateTopic)
+                Some(
+                    Fault::Reject
+                        | Fault::AddPartitions
+                        | Fault::RecreateTopic
+                        | Fault::HandoverInOutage
+                )
             )
+    }
+
+    /// True if an operator acts in the middle of a story, so that its key is updated before and after that.
+    fn interrupts_story(&self, stage: &Stage) -> bool {
+        self.setting() == Setting::Operator && stage.splits_stories()
     }
 
     /// Returns the most records of each source, and the longest interval between them in milliseconds.
     fn input(&self, stage: &Stage) -> Vec<(u64, u64)> {
         match self.load {
+            // The fresh input has the rest of the story.
+            _ if self.interrupts_story(stage) => vec![(stage.pass / 2, 100)],
             // It could be deleted too. The fresh input follows anyway.
             _ if self.fault() == Some(Fault::Retention) || self.setting() == Setting::Operator => {
                 Vec::new()
@@ -184,7 +196,10 @@ impl Round {
             Load::Steady => vec![(MAX_LOAD, 300)],
             Load::Until(last) => vec![(stage.samples_of(last.source), 100)],
             Load::Batch => {
-                vec![(stage.samples().iter().map(|sample| sample.index + 1).fold(2, u64::max), 0)]
+                let has_statuses = self.faults.iter().any(|it| it.length == Length::EachStatus);
+                let least = if has_statuses { statuses(stage).len() as u64 } else { 2 };
+                let samples = stage.samples().into_iter().map(|sample| sample.index + 1);
+                vec![(samples.fold(least, u64::max), 0)]
             }
             Load::Interleaved => vec![(stage.burst() + STRAGGLERS, 0)],
             Load::Whole => vec![(RECORDS - 2 * stage.probe - stage.closing(), 0)],
@@ -261,13 +276,17 @@ impl Round {
             return self.steps_until(last, stage, number, records, begins);
         }
         let (round, records) = (round_id(number), records.end - records.start);
-        let middle = (self.load == Load::Interleaved).then(|| {
+        let is_interleaved = self.load == Load::Interleaved;
+        let middle = if is_interleaved {
             let wait = Span(STORY_GAP.0 - Duration::from_secs(1));
-            let trigger = Trigger::After { step: round.clone(), wait };
-            step(Some(&format!("middle-{number}")), trigger, Action::Note)
-        });
-        let counted_from = middle.as_ref().map_or(Some(round.clone()), |middle| middle.id.clone());
-        let mut faults = self.fault_steps(stage, number, counted_from);
+            Some(Trigger::After { step: round.clone(), wait })
+        } else {
+            self.interrupts_story(stage).then(|| caught_up(&round))
+        };
+        let middle_id = format!("middle-{number}");
+        let middle = middle.map(|trigger| step(Some(&middle_id), trigger, Action::Note));
+        let counted_from = if middle.is_some() { &middle_id } else { &round };
+        let mut faults = self.fault_steps(stage, number, Some(counted_from.clone()));
         for (index, wait, input) in self.late_input(stage) {
             let trigger = Trigger::After { step: fault_id(number, index), wait };
             faults
@@ -284,7 +303,7 @@ impl Round {
         }
         let input = match faults.first().map(|it| &it.trigger) {
             _ if middle.is_some() => {
-                for send in &mut sends {
+                for send in sends.iter_mut().filter(|_| is_interleaved) {
                     let Action::Send { every, with, .. } = send else { continue };
                     *every =
                         Some(SpanRange { min: STORY_GAP, max: STORY_GAP, ..SpanRange::default() });
@@ -301,7 +320,7 @@ impl Round {
             }
             _ => together(&round, begins, sends),
         };
-        [input, faults, together(&fresh_id(number), caught_up(&round), fresh)].concat()
+        [input, faults, together(&fresh_id(number), caught_up(counted_from), fresh)].concat()
     }
 
     /// Like [`Self::steps`]. The `last` sample follows once the work of those before it is done, so that the fault meets its own
@@ -455,6 +474,12 @@ pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan
         // A total is not known for a part of the records.
         (producer.app.records_per_transaction, producer.app.abort_every) =
             (2, (!stage.has_totals()).then_some(3));
+    }
+    // Otherwise no record with a key would go to a new partition for five minutes.
+    for producer in
+        plan.producers.values_mut().filter(|it| has(Fault::AddPartitions) && !it.is_program())
+    {
+        producer.config.insert("metadata.max.age.ms".to_owned(), "500".to_owned());
     }
     // Clients find new partitions only after five minutes, and a backoff may have grown as long as the outage.
     let is_slow = has(Fault::AddPartitions)

@@ -86,7 +86,13 @@ pub fn check(
     };
     let _ = progress(Progress::Restarting(&difference));
     let earlier = outcome.findings.iter().map(|finding| (outcome.stable_title(finding), finding));
-    search(plan, options, Serial::Full, &Vec::from_iter(earlier), &mut progress)
+    let again = search(plan, options, Serial::Full, &Vec::from_iter(earlier), &mut progress);
+    // Only a trial can withdraw a finding, and without contracts none has run.
+    let has_contracts = again.as_ref().is_ok_and(|again| again.breach.is_none());
+    if has_contracts || !outcome.findings.iter().any(|finding| outcome.is_required(finding)) {
+        return again;
+    }
+    Ok(Outcome { of_longer_runs: Some(difference), ..outcome })
 }
 
 /// `earlier` has the findings of a search with other contracts, with their titles.
@@ -113,8 +119,7 @@ fn search(
     };
     let reference = match Reference::of(plan, options, serial, &mut report) {
         Err(CheckError::Breach { of, breach }) => {
-            let breach = Some((of, breach));
-            return Ok(suspecting(Outcome { breach, ..Outcome::empty(plan, options) }));
+            return Ok(Outcome { breach: Some((of, breach)), ..Outcome::empty(plan, options) });
         }
         reference => reference?,
     };
@@ -265,7 +270,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             |tried: &&Tried| has_new_failure(tried, &self.options.accepted) || tried.has_delay();
         let failed = Vec::from_iter(singles.iter().filter(fails).map(Tried::round));
         faults.retain(|fault| !failed.iter().any(|round| round.has(fault)));
-        let rounds = faults.iter().flat_map(|fault| occurrences.rounds_of(fault));
+        let rounds = faults.iter().flat_map(|fault| occurrences.rounds_of(fault, &self.stage));
         let rounds = rounds.filter(|round| singles.iter().all(|tried| tried.round() != round));
         let tried = self.repeat(self.stage.members, rounds.collect());
         let missed = missed_rounds(&tried).into_iter();

@@ -75,6 +75,8 @@ pub(crate) enum Length {
     /// The fault has no duration, or one of its own.
     Own,
     OneRequest,
+    /// One request for each of several HTTP statuses. No retry fails.
+    EachStatus,
     /// It outlasts a broker's session (9 s) and most retries with a backoff.
     Seconds,
     /// It outlasts `request.timeout.ms` (30 s), the usual timeouts of HTTP clients, and a JVM's DNS cache.
@@ -93,7 +95,7 @@ impl Length {
         match self {
             Length::Own | Length::OneRequest => Some(Span::from_millis(1_000)),
             Length::Seconds => Some(Span::from_millis(12_000)),
-            Length::Timeouts => Some(Span::from_millis(35_000)),
+            Length::Timeouts | Length::EachStatus => Some(Span::from_millis(35_000)),
             Length::Of(time) => Some(time),
             Length::Session | Length::PollInterval | Length::Patience => None,
         }
@@ -111,6 +113,7 @@ impl fmt::Display for Length {
         match self {
             Length::Own => Ok(()),
             Length::OneRequest => f.write_str(" for one request"),
+            Length::EachStatus => f.write_str(" for one request with each status"),
             Length::Session => f.write_str(" past the session timeout"),
             Length::PollInterval => f.write_str(" past the poll interval"),
             Length::Patience => f.write_str(" until the program gives up"),

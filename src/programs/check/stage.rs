@@ -220,6 +220,11 @@ impl Stage {
         self.pass > 1
     }
 
+    /// True if time may pass in the middle of a story. With event time, its later records would be late.
+    pub fn splits_stories(&self) -> bool {
+        self.has_stories() && !self.plan.has_event_time()
+    }
+
     /// Returns the producers that lag with this topic, unless a contract rules that out: all of them if a story goes on in
     /// another topic, and otherwise those with the first key of a story that has several.
     pub fn lagging(&self, topic: &str) -> Vec<&String> {
