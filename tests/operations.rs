@@ -518,8 +518,8 @@ fn a_partition_returns_while_its_error_is_being_retried() {
 #[test]
 #[ignore = "needs Python"]
 fn a_partition_returns_while_it_is_paused_for_a_retry() {
-    check("pauses", 0, "--only=handover-in-outage");
-    let report = check("pauses", 1, "--only=handover-in-outage --fail-fast --env=BUG=yes");
+    check("pauses_a_minute", 0, "--only=handover-in-outage");
+    let report = check("pauses_a_minute", 1, "--only=handover-in-outage --fail-fast --env=BUG=yes");
     assert_has(&report, &["✗ billing stalls (partition-paused)"]);
     assert!(!report.contains(":fault-"), "{report}");
 }
