@@ -26,7 +26,6 @@ use crate::judge::{
     serial::{Class, Observed, SerialRun, topic_of},
     template::{self, Fields, Known, MASKED, Template, contrast, differences, increment, quoted},
     transient::Transient,
-    variables::NOT_UNIQUE,
 };
 
 /// The most differences that are listed.
@@ -1197,7 +1196,7 @@ impl Destination {
             match template::has_mask(pattern) {
                 true => Some(format!("{part}{name}")),
                 false if template::has_clock(pattern) => Some(format!("{part}{name} (a time)")),
-                false if pattern.contains(&format!("{{${NOT_UNIQUE}")) => {
+                false if pattern.contains(&format!("{{${}", template::NOT_UNIQUE)) => {
                     Some(format!("{part}{name} (the same in a record's outputs)"))
                 }
                 false => pattern.contains("{$").then(|| format!("{part}{name} (a generated id)")),

@@ -22,6 +22,9 @@ pub(crate) const SERIAL: &str = "{serial}";
 /// The placeholder of any text, which may be empty.
 pub(crate) const ANY: &str = "{...}";
 
+/// Begins the name of a variable whose value several records may have: `{$same:pin}`.
+pub(crate) const NOT_UNIQUE: &str = "same:";
+
 /// A longer value would hide the rest of a contract.
 pub(crate) const MAX_VALUE_BYTES: usize = 240;
 

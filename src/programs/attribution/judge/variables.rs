@@ -13,13 +13,10 @@ use crate::judge::{
     items::Item,
     ledger::Write,
     spec::Destination,
-    template::{Known, MASKED, Template, bind, read, words},
+    template::{Known, MASKED, NOT_UNIQUE, Template, bind, read, words},
     totals::Finding,
     unexpected::Remains,
 };
-
-/// Begins the name of a variable whose value several records may have: `{$same:pin}`.
-pub(crate) const NOT_UNIQUE: &str = "same:";
 
 /// The length from which two generated words are not equal by chance.
 const MIN_LENGTH: usize = 8;

@@ -13,8 +13,8 @@ use crate::judge::{
     ids::{Time, is_time, time},
     ledger::last_name,
     spec::SerialOutput,
-    template::{MASKED, has_placeholder, map_words, skeleton, words},
-    variables::{NOT_UNIQUE, Owner, is_random},
+    template::{MASKED, NOT_UNIQUE, has_placeholder, map_words, skeleton, words},
+    variables::{Owner, is_random},
 };
 
 /// The fewest letters and digits that are random in an id. With fewer, two records of a check would have one by chance.
