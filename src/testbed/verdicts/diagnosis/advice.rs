@@ -14,7 +14,8 @@ use retrial_model::{CommitCall, END, Entry, ReportedOutcome};
 use retrial_plan::{BugIn, Cause, RecordAt};
 use retrial_types::TopicPartition;
 
-use crate::diagnosis::{case::Case, causes::failures_like};
+use crate::diagnosis::case::Case;
+use crate::diagnosis::causes::{failed_record, failures_on};
 
 type Remedy = Option<&'static str>;
 
@@ -121,7 +122,10 @@ impl<'a> Seen<'_, 'a> {
             ),
             HandlerFails
                 if case.runs_programs(of)
-                    && self.events().all(|it| failures_like(case, of, it) < 2) =>
+                    && self
+                        .events()
+                        .filter_map(failed_record)
+                        .all(|it| failures_on(case, of, it) < 2) =>
             {
                 None
             }
@@ -367,11 +371,7 @@ impl<'a> Seen<'_, 'a> {
     /// Returns how often the work on the first record failed.
     fn attempts(&self) -> usize {
         let Some(record) = self.violation.records.first() else { return 0 };
-        let failures = self.case.events_of_members(self.of, ..).filter(|it| {
-            matches!(it.kind.program(), Some(ProgramEvent::ProcessingFailed { partition, offset, .. })
-                if *partition == record.partition && *offset == record.offset)
-        });
-        failures.count()
+        failures_on(self.case, self.of, (&record.partition, record.offset))
     }
 
     /// Returns the members' attempts to commit past the first record.

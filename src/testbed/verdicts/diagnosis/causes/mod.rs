@@ -48,7 +48,7 @@ pub(crate) use programs::{
 };
 pub(crate) use repeated::{Completion, Repetition, RepetitionCause, why_repeated_work};
 pub(crate) use shares::ShareCase;
-pub(crate) use stalled::{failures_like, why_stalled, why_unsettled};
+pub(crate) use stalled::{failed_record, failures_on, why_stalled, why_unsettled};
 pub(crate) use transactions::{why_aborted_despite_commit, why_open, why_visible};
 pub(crate) use unprocessed::{
     Missed, why_lost_first, why_sought_past, why_started_past, why_stayed_past, why_unprocessed,

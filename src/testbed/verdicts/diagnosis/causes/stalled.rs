@@ -46,19 +46,9 @@ pub(crate) fn why_stalled(
             // A handler that has failed and then makes no further attempt does not keep failing.
             let obstacle = match obstacle(case, group, since) {
                 known @ (None | Some(Reason { cause: Cause::HandlerFails, .. })) => {
-                    let failure = known.as_ref().and_then(|known| known.why.first());
-                    let paused = failure
-                        .filter(|failure| {
-                            failures_like(case, group, case.history.event(failure.event)) == 1
-                        })
-                        .and_then(|failure| {
-                            let idle = idle_owner(case, group, partition)?;
-                            Some(Reason::new(
-                                idle.cause,
-                                idle.why.into_iter().chain([failure.clone()]),
-                            ))
-                        });
-                    blocked_owner(case, group, partition).or(paused).or(known)
+                    blocked_owner(case, group, partition)
+                        .or_else(|| idle_after_one_failure(case, group, partition, known.as_ref()?))
+                        .or(known)
                 }
                 other => other,
             };
@@ -75,16 +65,36 @@ pub(crate) fn why_stalled(
         .unwrap_or_else(|| Cause::Unexplained.into())
 }
 
-/// Returns how often the group has failed on the record of this failure; 0 for any other event.
-pub(crate) fn failures_like(case: &Case<'_>, group: &str, failure: &Event) -> usize {
-    fn record_of(event: &Event) -> Option<(&TopicPartition, Offset)> {
-        let ProgramEvent::ProcessingFailed { partition, offset, .. } = event.kind.program()? else {
-            return None;
-        };
-        Some((partition, *offset))
+/// Checks whether the owner has stopped reading the partition, and the record in `failing` was attempted only once.
+fn idle_after_one_failure(
+    case: &Case<'_>,
+    group: &str,
+    partition: &TopicPartition,
+    failing: &Reason,
+) -> Option<Reason> {
+    let failure = failing.why.first()?;
+    if failures_on(case, group, failed_record(case.history.event(failure.event))?) != 1 {
+        return None;
     }
-    let failed = case.events_of_members(group, ..).filter_map(record_of);
-    failed.filter(|record| Some(*record) == record_of(failure)).count()
+    let idle = idle_owner(case, group, partition)?;
+    Some(Reason::new(idle.cause, idle.why.into_iter().chain([failure.clone()])))
+}
+
+/// Returns the record on which the work has failed at this event.
+pub(crate) fn failed_record(event: &Event) -> Option<(&TopicPartition, Offset)> {
+    let ProgramEvent::ProcessingFailed { partition, offset, .. } = event.kind.program()? else {
+        return None;
+    };
+    Some((partition, *offset))
+}
+
+/// Returns how often the group has failed on this record.
+pub(crate) fn failures_on(
+    case: &Case<'_>,
+    group: &str,
+    record: (&TopicPartition, Offset),
+) -> usize {
+    case.events_of_members(group, ..).filter(|event| failed_record(event) == Some(record)).count()
 }
 
 /// Checks whether the partition was added after a real program had joined, and no member has ever owned it.
