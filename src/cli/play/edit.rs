@@ -108,7 +108,12 @@ fn unset(table: &mut dyn TableLike, key: &str) {
 
 #[cfg(test)]
 mod tests {
+    use retrial_history::{Phase, TrialEvent};
+    use retrial_scenario::Scenario;
+    use retrial_trial::run_trial;
+
     use super::Edit;
+    use crate::lessons;
 
     #[test]
     fn a_setting_is_changed_in_any_spelling_and_the_comments_stay() {
@@ -127,6 +132,34 @@ mod tests {
             assert!(changed.starts_with("# mine") && changed.contains("false"), "{changed}");
             assert_eq!(changed.matches("idempotence").count(), 1, "{changed}");
             changed.parse::<toml::Table>().unwrap();
+        }
+    }
+
+    #[test]
+    fn a_click_leaves_the_past_of_each_lesson_as_it_was() {
+        for lesson in lessons::ALL.iter().filter(|lesson| !lesson.name.starts_with('e')) {
+            let run = |text: &str| {
+                let scenario = Scenario::load(lesson.name, lesson.name, text, &[]);
+                let plan = scenario.unwrap_or_else(|problems| panic!("{problems}")).plan;
+                run_trial(&plan, None, plan.run.seed)
+            };
+            let before = run(lesson.text);
+            let events = &before.history.events;
+            assert!(before.unfired.is_empty(), "{}", lesson.name);
+            let heal = TrialEvent::Phase { phase: Phase::Heal };
+            let load = events.iter().take_while(|event| event.kind.trial() != Some(&heal)).count();
+            let millis = events[load * 3 / 4].at / 1_000_000;
+            let at = format!("{millis}ms");
+            let edit = match before.plan.groups.keys().next().cloned() {
+                Some(group) => Edit::AddMember { at, group },
+                None => {
+                    Edit::Step { at, action: "pause".into(), node: Some("b1".into()), link: None }
+                }
+            };
+            let after = run(&edit.apply(lesson.text).unwrap());
+            let past = events.partition_point(|event| event.at < millis * 1_000_000);
+            assert!(events[..past] == after.history.events[..past], "{}", lesson.name);
+            assert_ne!(before.digest(), after.digest(), "{}", lesson.name);
         }
     }
 }
