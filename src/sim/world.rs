@@ -351,6 +351,23 @@ impl World {
         [self.link(one, other), self.link(other, one)]
     }
 
+    /// Calls `restore`, which sets a link's latency and ends its faults, for the links between a machine and each of the others.
+    /// It leaves out those that were never used: among hundreds of clients, that is nearly all.
+    pub fn restore_links<'n>(
+        &self,
+        name: &str,
+        others: impl Iterator<Item = &'n str>,
+        restore: impl Fn(&LinkControl),
+    ) {
+        let own = &self.shared.machine(name).host;
+        for other in others.filter(|other| *other != name) {
+            let other = &self.shared.machine(other).host;
+            for (from, to) in [(own, other), (other, own)] {
+                self.shared.fabric.link_to_restore(from, to).inspect(&restore);
+            }
+        }
+    }
+
     /// Starts a network partition between this machine and all others, in both directions.
     pub fn isolate(&self, name: &str) {
         for other in self.machines() {

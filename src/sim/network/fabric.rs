@@ -10,9 +10,10 @@ use std::task::{Poll, Waker};
 use retrial_env::{Address, Lock, Rng};
 
 use super::connection::{Connection, Payload};
-use super::link::{Link, LinkControl, LinkOptions};
+use super::link::{LATENCY_SET, Link, LinkControl, LinkOptions};
 use super::{listener::Port, messages::Messages, stream::SimStream};
-use crate::{machine::Process, timers::Timers, trace::Trace};
+use crate::trace::{Event, Trace};
+use crate::{machine::Process, timers::Timers};
 
 /// A machine's name, power and ports in the network.
 pub(crate) struct Host {
@@ -223,6 +224,16 @@ impl Fabric {
     pub(crate) fn link(self: &Arc<Self>, from: &Arc<Host>, to: &Arc<Host>) -> LinkControl {
         let link = self.link_between(&mut self.state.lock(), from, to);
         LinkControl { fabric: self.clone(), link }
+    }
+
+    /// Returns the link if it was ever used or requested. Otherwise it has the world's options and no fault, and the trace only
+    /// records that its latency was restored.
+    pub(crate) fn link_to_restore(self: &Arc<Self>, from: &Host, to: &Host) -> Option<LinkControl> {
+        let link = self.state.lock().links.get(&(from.id, to.id)).cloned();
+        if link.is_none() {
+            self.trace.record_now(Event::LinkChanged, from.id.into(), to.id.into(), LATENCY_SET);
+        }
+        Some(LinkControl { fabric: self.clone(), link: link? })
     }
 
     /// Returns every link that was used or requested, in the order of host ids.

@@ -156,6 +156,9 @@ pub struct LinkControl {
     pub(super) link: Arc<Link>,
 }
 
+/// The number of a change of latency in the trace.
+pub(super) const LATENCY_SET: u64 = 2;
+
 impl LinkControl {
     /// Changes the options for packets sent from now on.
     pub fn set_options(&self, options: LinkOptions) {
@@ -171,7 +174,7 @@ impl LinkControl {
     /// Sets the latency of future packets.
     pub fn set_latency(&self, latency: Latency) {
         self.link.traffic.lock().options.latency = latency;
-        self.record_change(2);
+        self.record_change(LATENCY_SET);
     }
 
     /// Sets the bandwidth; `None` removes the limit.

@@ -8,46 +8,29 @@ use retrial_history::{
 use retrial_plan::{EventName, Plan, RecordAt, Reference, Subject, Trigger};
 use retrial_types::{SortedMap, TopicName, TopicPartition};
 
-/// A condition on events: it is true at the `count`-th match.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct EventMatcher {
+/// The events that a step or an actor counts.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct EventFilter {
     pub event: EventName,
     /// A machine (`billing/1`), an actor (`billing`), a topic or a partition; any if `None`.
     pub of: Option<String>,
     pub record: Option<RecordAt>,
-    pub count: u64,
-    seen: u64,
 }
 
-impl EventMatcher {
-    pub(crate) fn new(
-        event: EventName,
-        of: Option<String>,
-        record: Option<RecordAt>,
-        count: u64,
-    ) -> Self {
-        EventMatcher { event, of, record, count, seen: 0 }
-    }
-
+impl EventFilter {
     /// True if the event is of the kind that is waited for.
     pub(crate) fn wants(&self, event: &Event) -> bool {
         name_of(&event.kind) == Some(self.event)
     }
 
-    /// Counts the event if it matches. True on the match that completes the count.
-    pub(crate) fn on_event(&mut self, event: &Event) -> bool {
-        if name_of(&event.kind) != Some(self.event)
-            || !self.of.as_deref().is_none_or(|of| concerns(event, of))
-            || !self.record.as_ref().is_none_or(|record| touches(&event.kind, record))
-        {
-            return false;
-        }
-        self.seen += 1;
-        self.seen == self.count
+    pub(crate) fn matches(&self, event: &Event) -> bool {
+        self.wants(event)
+            && self.record.as_ref().is_none_or(|record| touches(&event.kind, record))
+            && self.of.as_deref().is_none_or(|of| concerns(event, of))
     }
 
     /// Describes the progress, such as `acked reached 19 of 25`.
-    pub(crate) fn progress(&self) -> String {
+    pub(crate) fn progress(&self, seen: u64, count: u64) -> String {
         let of = self.of.as_ref().map(|of| format!(" of {of}")).unwrap_or_default();
         let record = self.record.as_ref().map(|at| format!(" at {at}")).unwrap_or_default();
         let why = match self.event {
@@ -56,7 +39,7 @@ impl EventMatcher {
             }
             _ => "",
         };
-        format!("{}{of}{record} reached {} of {}{why}", self.event, self.seen, self.count)
+        format!("{}{of}{record} reached {seen} of {count}{why}", self.event)
     }
 }
 

@@ -7,24 +7,22 @@ use retrial_plan::{EARLY_OR_LAST, EventName, Step, Trigger, matches_pattern};
 use retrial_types::SortedMap;
 use retrial_verdicts::UnfiredStep;
 
+use super::watches::{Counted, Watches, bit};
 use crate::{
     acts::ActKind,
-    watch::{EventMatcher, name_of},
+    watch::{EventFilter, name_of},
 };
 
 /// The steps, by the condition that they wait for.
 #[derive(Debug, Default)]
 pub(super) struct Board {
-    /// Steps that wait for an event, in file order.
-    watching: Vec<Watching>,
+    watches: Watches,
     /// Steps that wait for an action, with the number of those so far. It is `None` until their `after` has fired.
     aiming: Vec<(usize, Trigger, Option<u64>)>,
     /// Steps that wait for another step, with their delays, by that step's id.
     following: SortedMap<String, Vec<(usize, Duration)>>,
     /// Steps that wait for a virtual time, counted from the trial's beginning.
     timed: Vec<(Duration, usize)>,
-    /// One bit per [`EventName`] that a step waits for: every event is tested, so it must be quick.
-    wanted: u128,
     fired: Vec<bool>,
     /// All steps before this one have fired. The runner asks ten times a second whether any is left.
     first_unfired: usize,
@@ -33,22 +31,6 @@ pub(super) struct Board {
     /// Steps that were due while no machine had one of their roles, and the reason.
     missed: SortedMap<usize, String>,
     closed: bool,
-}
-
-#[derive(Debug)]
-struct Watching {
-    step: usize,
-    watch: EventMatcher,
-    /// The step that must have fired first.
-    after: Option<String>,
-    /// When that step fired.
-    since: Duration,
-    /// True for a note with a text. It changes nothing, so it may still fire while the trial heals and drains.
-    outlasts_load: bool,
-}
-
-fn bit(name: EventName) -> u128 {
-    1 << (name as u32)
 }
 
 impl Board {
@@ -71,46 +53,28 @@ impl Board {
                     board.aiming.push((step, trigger.clone(), after.is_none().then_some(0)))
                 }
                 Trigger::When { event, of, record, count, after } => {
-                    let watch = EventMatcher::new(*event, of.clone(), record.clone(), *count);
-                    board.watching.push(Watching {
-                        step,
-                        watch,
-                        after: after.clone(),
-                        since: Duration::ZERO,
-                        outlasts_load: whole.is_narration() && say.is_some(),
-                    });
+                    let filter =
+                        EventFilter { event: *event, of: of.clone(), record: record.clone() };
+                    let counted =
+                        Counted { filter, outlasts_load: whole.is_narration() && say.is_some() };
+                    board.watches.add(step, counted, *count, after.as_deref());
                 }
             }
         }
-        board.watch_names();
         board
     }
 
-    fn watch_names(&mut self) {
-        let open = self.watching.iter().filter(|it| !self.closed || it.outlasts_load);
-        self.wanted = open.fold(0, |bits, it| bits | bit(it.watch.event));
-        if !self.aiming.is_empty() && !self.closed {
-            self.wanted = EventName::ACTIONS.iter().fold(self.wanted, |bits, it| bits | bit(*it));
-        }
-    }
-
     pub(super) fn wants(&self, event: &Event) -> bool {
-        self.wanted != 0 && name_of(&event.kind).is_some_and(|name| self.wanted & bit(name) != 0)
+        let mut wanted = self.watches.wanted();
+        if !self.aiming.is_empty() && !self.closed {
+            wanted = EventName::ACTIONS.iter().fold(wanted, |bits, it| bits | bit(*it));
+        }
+        wanted != 0 && name_of(&event.kind).is_some_and(|name| wanted & bit(name) != 0)
     }
 
     /// Returns the steps that the event makes due, in file order.
     pub(super) fn on_event(&mut self, event: &Event) -> Vec<usize> {
-        let mut due = Vec::new();
-        self.watching.retain_mut(|watching| {
-            let is_open = watching.after.is_none() && (!self.closed || watching.outlasts_load);
-            let fires = is_open && watching.watch.on_event(event);
-            if fires {
-                due.push(watching.step);
-            }
-            !fires
-        });
-        self.watch_names();
-        due
+        self.watches.on_event(event)
     }
 
     /// Records that a step fired at `now`, which starts the delays of the steps that follow it.
@@ -121,11 +85,7 @@ impl Board {
         for (follower, wait) in self.following.remove(id).unwrap_or_default() {
             self.timed.push((now + wait, follower));
         }
-        for watching in &mut self.watching {
-            if watching.after.as_deref() == Some(id) {
-                (watching.after, watching.since) = (None, now);
-            }
-        }
+        self.watches.unblock(id, now);
         for (.., seen) in self.aiming.iter_mut().filter(|it| it.1.after() == Some(id)) {
             *seen = (!self.closed).then_some(0);
         }
@@ -168,17 +128,12 @@ impl Board {
 
     /// Returns the time since which a step has waited for this event and nothing else.
     pub(super) fn awaited_since(&self, name: EventName) -> Option<Duration> {
-        self.watching
-            .iter()
-            .find(|it| it.watch.event == name && it.after.is_none())
-            .map(|it| it.since)
+        self.watches.awaited_since(name)
     }
 
     /// True if a step may yet fire at a milestone.
     pub(super) fn has_milestones(&self, steps: &[Step]) -> bool {
-        self.watching
-            .iter()
-            .any(|it| it.watch.event.is_milestone() && !self.is_missed(it.step, steps))
+        self.watches.steps_for(|it| it.is_milestone()).any(|step| !self.is_missed(step, steps))
     }
 
     /// True if a round has injected a fault, and another round or fault is to come. If the fault is only in the timing of a round's
@@ -216,7 +171,7 @@ impl Board {
     pub(super) fn close(&mut self) {
         self.expire();
         self.closed = true;
-        self.watch_names();
+        self.watches.close();
     }
 
     /// True if every step with an action has fired or never will. Narration steps are ignored.
@@ -259,11 +214,8 @@ impl Board {
         if let Some(why) = self.missed.get(&index) {
             return why.clone();
         }
-        if let Some(watching) = self.watching.iter().find(|watching| watching.step == index) {
-            return match &watching.after {
-                Some(id) => format!("step `{id}` did not fire"),
-                None => watching.watch.progress(),
-            };
+        if let Some(progress) = self.watches.progress(index) {
+            return progress;
         }
         match &step.trigger {
             Trigger::After { step: id, .. }
@@ -271,7 +223,9 @@ impl Board {
             {
                 format!("step `{id}` did not fire")
             }
-            Trigger::On { after: Some(id), .. } => format!("step `{id}` did not fire"),
+            Trigger::On { after: Some(id), .. } | Trigger::When { after: Some(id), .. } => {
+                format!("step `{id}` did not fire")
+            }
             _ => "the trial ended before its time".into(),
         }
     }

@@ -277,10 +277,9 @@ fn heal_link(link: &LinkControl, healthy: &LinkOptions, remaining: &[Lasting]) {
 
 impl Nemesis {
     /// Removes every fault from the links of a machine, without an event in the history.
-    pub(crate) fn heal_links_of(&self, node: &NodeName) {
-        for (from, to) in directed(self, &Links::Of(name(node))) {
-            heal_link(&self.machines.world.link(&from, &to), &self.healthy, &[]);
-        }
+    pub(crate) fn heal_links_of(&self, node: &NodeName, all: &[NodeName]) {
+        let all = all.iter().map(|it| &**it);
+        self.machines.world.restore_links(node, all, |link| heal_link(link, &self.healthy, &[]));
     }
 }
 

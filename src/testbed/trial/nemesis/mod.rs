@@ -11,5 +11,6 @@ mod roles;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod watches;
 
 pub(crate) use act::Nemesis;

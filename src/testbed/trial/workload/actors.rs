@@ -9,15 +9,15 @@ use retrial_types::SortedMap;
 use tokio::sync::mpsc;
 
 use super::Control;
-use crate::watch::EventMatcher;
+use crate::watch::EventFilter;
 
 /// All clients of the trial. An *actor* is a producer, a standalone reader, a group or a caller.
 pub(crate) struct Actors {
     /// The machines of each actor: a producer's or reader's own, or a group's members.
     machines: SortedMap<String, Vec<NodeName>>,
     controls: SortedMap<NodeName, Arc<Control>>,
-    /// Actors that are waiting for their start trigger.
-    waiting: Lock<Vec<(EventMatcher, Vec<NodeName>)>>,
+    /// Actors that are waiting for their start trigger, with the number of events that it still needs.
+    waiting: Lock<Vec<(EventFilter, u64, Vec<NodeName>)>>,
     /// The queue of admin operations that steps send to the operator's program.
     operations: mpsc::UnboundedSender<Operation>,
     /// Each unfinished operation has a reference.
@@ -50,7 +50,7 @@ impl Actors {
             let members = group.members.iter().map(|member| member.as_str().into());
             actors.add(name, members.collect(), &group.start);
         }
-        for (_, started) in actors.waiting.lock().iter_mut() {
+        for (.., started) in actors.waiting.lock().iter_mut() {
             started.retain(|machine| !plan.is_spare(machine));
         }
         for (name, reader) in &plan.readers {
@@ -67,8 +67,8 @@ impl Actors {
             self.controls.insert(machine.clone(), Arc::default());
         }
         if let Start::When { event, of, count } = start {
-            let watch = EventMatcher::new(*event, Some(of.clone()), None, *count);
-            self.waiting.lock().push((watch, machines.clone()));
+            let filter = EventFilter { event: *event, of: Some(of.clone()), record: None };
+            self.waiting.lock().push((filter, *count, machines.clone()));
         }
         self.machines.insert(name.into(), machines);
     }
@@ -104,7 +104,7 @@ impl Actors {
     /// True if some actor still waits for an event of this kind.
     pub(crate) fn wants(&self, event: &Event) -> bool {
         let waiting = self.waiting.lock();
-        waiting.iter().any(|(watch, _)| watch.wants(event))
+        waiting.iter().any(|(filter, ..)| filter.wants(event))
     }
 
     /// True if no actor waits for an event any more.
@@ -115,7 +115,10 @@ impl Actors {
     /// Returns the machines that the event starts.
     pub(crate) fn on_event(&self, event: &Event) -> Vec<NodeName> {
         let mut waiting = self.waiting.lock();
-        let called = waiting.extract_if(.., |(watch, _)| watch.on_event(event));
-        called.flat_map(|(_, machines)| machines).collect()
+        let called = waiting.extract_if(.., |(filter, left, _)| {
+            *left -= u64::from(filter.matches(event));
+            *left == 0
+        });
+        called.flat_map(|(.., machines)| machines).collect()
     }
 }

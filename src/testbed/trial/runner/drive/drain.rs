@@ -63,14 +63,15 @@ impl Driver<'_> {
         self.nemesis.retire();
         self.nemesis.forget_heals();
         self.world.heal_all();
-        for name in self.machines.names() {
-            self.nemesis.heal_links_of(&name);
-            ends_fault |= self.machines.end_failures(&name);
-            if self.actors.has(&name) {
-                self.actors.control(&name).stall_until(Instant::default());
+        let names = self.machines.names();
+        for name in &names {
+            self.nemesis.heal_links_of(name, &names);
+            ends_fault |= self.machines.end_failures(name);
+            if self.actors.has(name) {
+                self.actors.control(name).stall_until(Instant::default());
             }
         }
-        for name in self.machines.names() {
+        for name in names {
             self.machines.resume(&name, None);
             let status = self.machines.status(&name);
             // Clients that have exited stay down; brokers and controllers restart.
