@@ -107,7 +107,7 @@ fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Opt
         return Some(Unknown::SetupFailed(failure));
     }
     match guarantee {
-        NoDuplicateAppend | PartitionOrder | KeyOrder => {
+        NoDuplicateAppend | PartitionOrder | KeyOrder if model.has_uncertainties() => {
             let producers = model.history.setup.producers.keys();
             let mut writers = producers.filter(|producer| model.writes_to(producer, of));
             writers.find_map(|it| model.uncertainty(it, Uncertainty::Sends)).map(Unknown::Uncertain)

@@ -4,9 +4,8 @@
 //! truncation or the deletion of their topic removed one before the other was appended.
 
 use retrial_history::{Outcome, ProgramEvent, RecordId};
-use retrial_model::{Compaction, Fate, Likeness, Model, StoredRecord, is_part_of};
+use retrial_model::{Compaction, Fate, Likeness, Model, StoredRecord};
 use retrial_plan::Exemption;
-use retrial_types::TopicPartition;
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::anomalies::{AppendedOutOfOrder, DeletedEarly, DuplicateAppend, KeySplit};
@@ -14,15 +13,9 @@ use crate::anomalies::{LostWrite, SequenceGap};
 use crate::check::{Check, Exclusion, Unknown};
 use crate::order::Order;
 
-fn concerns(of: &str, id: &RecordId, partition: &TopicPartition) -> bool {
-    is_part_of(&id.producer, of) || Model::matches_partition(partition, of)
-}
-
 /// Returns the subject's records that were in a log, by partition and offset.
 fn appended<'a>(model: &'a Model<'a>, of: &'a str) -> impl Iterator<Item = &'a StoredRecord<'a>> {
-    model.stored.all().filter(move |record| {
-        concerns(of, record.id, record.partition) && record.branches().next().is_some()
-    })
+    model.stored_of(of).filter(|record| record.branches().next().is_some())
 }
 
 /// `acked-records-survive`: every acknowledged record stays in the log, at its offset.
@@ -38,7 +31,7 @@ fn appended<'a>(model: &'a Model<'a>, of: &'a str) -> impl Iterator<Item = &'a S
 pub(crate) fn acked_records_survive<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     let mut check = Check::of_logs(model);
     let (mut early, mut lost) = (Vec::new(), Vec::new());
-    for acked in model.acked.iter().filter(|acked| concerns(of, acked.record, acked.partition)) {
+    for acked in model.acked_of(of) {
         let Some(stored) = model.stored.of(acked) else {
             check.exclude(Exclusion::of(acked.record, Exemption::AcksZero, acked.event));
             continue;
@@ -161,7 +154,7 @@ fn is_second_copy(model: &Model<'_>, record @ &StoredRecord { id, .. }: &StoredR
 }
 
 fn sequence_gaps<'a>(model: &'a Model<'a>, of: &'a str) -> Vec<SequenceGap<'a>> {
-    let failed = model.send_ends.iter().filter_map(|event| match event.kind.program()? {
+    let failed = model.send_ends_near(of).filter_map(|event| match event.kind.program()? {
         ProgramEvent::SendEnded { record, outcome, partition: Some(partition), .. }
             if *outcome != Outcome::Ok =>
         {
@@ -171,7 +164,7 @@ fn sequence_gaps<'a>(model: &'a Model<'a>, of: &'a str) -> Vec<SequenceGap<'a>> 
     });
     let gaps = failed.filter_map(|(missing, partition, failed_at)| {
         let producer = &missing.producer;
-        let is_checked = concerns(of, missing, partition)
+        let is_checked = Model::concerns(of, missing, partition)
             && model.history.setup.producers.get(producer)?.idempotent
             && !model.is_program(producer)
             && !model.is_logged(missing);

@@ -106,8 +106,9 @@ pub(crate) fn lost_commits<'a>(
     check: &mut Check<'a>,
 ) -> Vec<CommitLost<'a>> {
     let mut lost: Vec<CommitLost<'_>> = Vec::new();
-    let all = model.commits_lost_at_end().chain(model.commits_lost_at_loads());
-    for commit in all.filter(|commit| Model::matches_partition(commit.partition, of)) {
+    let is_wanted = |partition: &_| Model::matches_partition(partition, of);
+    for commit in model.commits_lost_at_end(is_wanted).chain(model.commits_lost_at_loads(is_wanted))
+    {
         let LostCommit { group, partition, accepted: (accepted, last), found, in_doubt } = commit;
         let commit = (partition, last);
         if let Some(other) = in_doubt {

@@ -66,9 +66,12 @@ pub(crate) fn monotonic_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check
 ///
 /// *Excludes* `commit-in-doubt`. *Does not check* that a record is still in the log: `acked-records-survive` does.
 pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
-    let acks = model.acked.iter().filter_map(|acked| Some((acked.event, model.stored.of(acked)?)));
-    let polls = model.history.setup.groups.keys().flat_map(|group| delivered(model, group));
-    let kept = model.stored.all().filter(|record| !record.is_lost()).map(|record| {
+    let acks = model.acked_of(of).filter_map(|acked| Some((acked.event, model.stored.of(acked)?)));
+    let deliveries = model.history.setup.groups.keys().flat_map(|group| model.delivered_to(group));
+    let polls = deliveries
+        .filter(|(_, read, _)| Model::matches_partition(&read.partition, of))
+        .filter_map(|(poll, read, _)| Some((poll, stored(model, poll, read)?)));
+    let kept = model.stored_of(of).filter(|record| !record.is_lost()).map(|record| {
         let log = model.logs.get(record.partition).filter(|_| record.fate == Fate::Present);
         (log.map(|log| log.event).or(record.fate.removal()).unwrap_or(record.since), record)
     });

@@ -1,6 +1,6 @@
 //! The guarantee that Kafka accepts a producer's records.
 
-use retrial_history::{Event, Outcome, ProgramEvent, RecordId, TransactionOutcome};
+use retrial_history::{Event, NodeName, Outcome, ProgramEvent, RecordId, TransactionOutcome};
 use retrial_model::{Fate, Model, ReportedOutcome, Transaction, machine_of};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedSet};
@@ -31,11 +31,11 @@ pub(crate) fn writes_accepted<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a
 }
 
 fn add_producer<'a>(model: &'a Model<'a>, producer: &'a str, mut check: Check<'a>) -> Check<'a> {
-    let ends = model.send_ends.iter().filter_map(|event| match event.kind.program()? {
+    let ends = model.send_ends_near(producer).filter_map(|event| match event.kind.program()? {
         ProgramEvent::SendEnded { record, outcome, offset, .. }
             if *record.producer == *producer =>
         {
-            Some((*event, record, outcome, is_unacknowledged(model, record, *offset)))
+            Some((event, record, outcome, is_unacknowledged(model, record, *offset)))
         }
         _ => None,
     });
@@ -97,8 +97,7 @@ fn was_appended(model: &Model<'_>, record: &RecordId) -> bool {
 }
 
 fn events_of<'a>(model: &'a Model<'a>, producer: &str) -> &'a [&'a Event] {
-    let mut all = model.producer_events.iter();
-    all.find(|(node, _)| ****node == *producer).map_or(&[], |(_, events)| events)
+    model.producer_events.get(&NodeName::from(producer)).map_or(&[], |events| events)
 }
 
 /// True if none of the transaction's records is visible, although the program requested the commit or died before it
@@ -135,7 +134,8 @@ fn never_sent<'a>(
     accepted: &HashSet<u64>,
     check: &mut Check<'a>,
 ) -> Vec<NeverSent<'a>> {
-    let mut left: Vec<_> = model.sent.iter().map(|(record, sent)| (*sent, *record)).collect();
+    let sends = model.sends_of(producer);
+    let mut left = Vec::from_iter(sends.filter_map(|(id, _)| Some((model.sent(id)?, id))));
     left.retain(|(_, record)| {
         *record.producer == *producer
             && !accepted.contains(&record.number)

@@ -48,6 +48,7 @@ impl<'a> Model<'a> {
             history,
             timelines,
             indexes: Default::default(),
+            subjects: Default::default(),
             sent: HashMap::default(),
             ended: HashMap::default(),
             questions: Vec::new(),

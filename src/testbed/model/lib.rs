@@ -18,6 +18,7 @@
 //! | `damage` | log corruption |
 //! | `clients` | the names of clients that share a process |
 //! | `index` | indexes of events by machine, partition, topic and group |
+//! | `subjects` | the records of each topic, partition and client |
 //! | `queries` | queries that combine several tables |
 
 mod clients;
@@ -34,6 +35,7 @@ mod queries;
 mod records;
 mod shares;
 mod stored;
+mod subjects;
 mod terms;
 mod timelines;
 mod transactions;

@@ -27,6 +27,7 @@ pub struct Model<'a> {
     pub history: &'a History,
     pub(crate) timelines: Timelines,
     pub(crate) indexes: Indexes,
+    pub(crate) subjects: crate::subjects::Subjects,
 
     /// The event at which each attempt at a record was sent.
     pub sent: HashMap<&'a RecordId, EventId>,

@@ -16,7 +16,9 @@ type Key<'a> = (&'a str, &'a TopicPartition);
 
 /// Checks what coordinators load.
 pub(super) fn of_loads(model: &Model<'_>, violations: &mut ProtocolViolations) {
-    for commit in model.commits_lost_at_loads().iter().filter(|commit| commit.in_doubt.is_none()) {
+    for commit in
+        model.commits_lost_at_loads(|_| true).iter().filter(|commit| commit.in_doubt.is_none())
+    {
         let (offset, load) = commit.found;
         let coordinator = load.kind.group().map_or("its coordinator", |_| &load.node);
         let says = format!("{coordinator} loaded {}", format_offset(offset));
@@ -36,7 +38,7 @@ pub(super) fn at_end(model: &Model<'_>, violations: &mut ProtocolViolations) {
             of_position(model, *key, position, violations);
         }
     }
-    for commit in model.commits_lost_at_end().filter(|commit| commit.in_doubt.is_none()) {
+    for commit in model.commits_lost_at_end(|_| true).filter(|commit| commit.in_doubt.is_none()) {
         let (offset, end) = commit.found;
         let says = format!("{} is left", format_offset(offset));
         lost(model, (commit.group, commit.partition), commit.accepted, (end.id, says), violations)

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use retrial_history::{Event, EventId, GroupChange, Outcome, PartitionOffset};
-use retrial_types::{Offset, SortedSet, TopicPartition};
+use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use crate::clients::machine_of;
 use crate::groups::{Commit, CommitCall};
@@ -104,10 +104,13 @@ impl<'a> Model<'a> {
     }
 
     /// Returns the commits that a new coordinator did not load.
-    pub fn commits_lost_at_loads(&self) -> Vec<LostCommit<'a>> {
-        let mut lost = Vec::new();
-        for &(group, partition) in self.commits.keys() {
-            for (load, offsets) in self.loads(group) {
+    pub fn commits_lost_at_loads(
+        &self,
+        is_wanted: impl Fn(&TopicPartition) -> bool,
+    ) -> Vec<LostCommit<'a>> {
+        let (mut lost, mut loads) = (Vec::new(), SortedMap::new());
+        for &(group, partition) in self.commits.keys().filter(|(_, it)| is_wanted(it)) {
+            for &mut (load, offsets) in loads.entry(group).or_insert_with(|| self.loads(group)) {
                 // A coordinator may still have the offsets of the earlier topic.
                 if self.partitions.is_recreated(partition, self.partitions.at(partition, load.id)) {
                     continue;
@@ -120,8 +123,12 @@ impl<'a> Model<'a> {
     }
 
     /// Returns the commits that are not in effect at the end.
-    pub fn commits_lost_at_end(&self) -> impl Iterator<Item = LostCommit<'a>> {
-        self.final_commits.iter().filter_map(|(&(group, partition), &(end, offset))| {
+    pub fn commits_lost_at_end(
+        &self,
+        is_wanted: impl Fn(&TopicPartition) -> bool,
+    ) -> impl Iterator<Item = LostCommit<'a>> {
+        let wanted = self.final_commits.iter().filter(move |((_, it), _)| is_wanted(it));
+        wanted.filter_map(|(&(group, partition), &(end, offset))| {
             let lost = self.lost_commit(group, partition, (offset, self.history.event(end)))?;
             let unconfirmed = || self.unconfirmed_commit(group, (partition, offset?), end);
             Some(LostCommit { in_doubt: lost.in_doubt.or_else(unconfirmed), ..lost })

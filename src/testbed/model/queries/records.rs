@@ -6,7 +6,6 @@ use retrial_history::{
 use retrial_plan::{Reference, Subject};
 use retrial_types::{Offset, TopicPartition};
 
-use crate::clients::is_part_of;
 use crate::records::{Acked, Likeness};
 use crate::{model::Model, stored::Fate, terms::Term, transactions::Transaction};
 
@@ -159,7 +158,7 @@ impl<'a> Model<'a> {
     }
 
     /// Returns each attempt at a record with its partition, in no particular order. The index is -1 if none is known.
-    pub fn sends(&self) -> impl Iterator<Item = (&'a RecordId, TopicPartition)> {
+    pub(crate) fn sends(&self) -> impl Iterator<Item = (&'a RecordId, TopicPartition)> {
         self.sent.iter().filter_map(|(record, sent)| {
             let ProgramEvent::Sent { topic, .. } = self.history.event(*sent).kind.program()? else {
                 return None;
@@ -169,15 +168,6 @@ impl<'a> Model<'a> {
             let known = known.or_else(|| Some(self.stored.copies(record).next()?.partition));
             Some((*record, known.cloned().unwrap_or_else(|| TopicPartition::new(&**topic, -1))))
         })
-    }
-
-    /// True if `of` names the client, its machine, or a topic or partition to which it has sent.
-    pub fn writes_to(&self, client: &str, of: &str) -> bool {
-        is_part_of(client, of)
-            || self
-                .targets
-                .keys()
-                .any(|(node, it)| ***node == *client && Self::matches_partition(it, of))
     }
 
     /// Returns the transaction of the record at this offset of the final log.

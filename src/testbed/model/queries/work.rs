@@ -29,6 +29,11 @@ impl<'a> Model<'a> {
         })
     }
 
+    /// True if anything about a real program is uncertain.
+    pub fn has_uncertainties(&self) -> bool {
+        !self.uncertainties.is_empty()
+    }
+
     /// Returns why the history does not show which records a group or member processed; `None` if it does.
     pub fn hidden_work(&self, of: &str) -> Option<HiddenWork<'a>> {
         let name = self.group_of(of).unwrap_or(of);
