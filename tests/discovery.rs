@@ -35,6 +35,23 @@ impl Project {
         self.check_with(Command::new(env!("CARGO_BIN_EXE_retrial")), code, arguments)
     }
 
+    /// Like [`Self::check`], with the contract saved first. No check of an output without an id passes otherwise.
+    #[track_caller]
+    pub fn check_saved(&self, code: i32, arguments: &[&str]) -> String {
+        let is_of_search = |it: &&str| {
+            ["--only", "--pairs", "--fail-fast", "--verbose"]
+                .iter()
+                .any(|flag| it.starts_with(flag))
+        };
+        let is_repeated = |it: &&str| it.starts_with("--env") || it.starts_with("--expect");
+        let discovery = arguments.iter().copied().filter(|it| !is_of_search(it));
+        self.check(0, &Vec::from_iter(discovery.chain(["--write=saved.scenario.toml"])));
+        let search = arguments.iter().copied().filter(|it| is_of_search(it) || is_repeated(it));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
+        command.current_dir(self.0.path()).args(["check", "saved.scenario.toml"]).args(search);
+        printed(&mut command, code)
+    }
+
     #[track_caller]
     fn check_with(&self, mut command: Command, code: i32, arguments: &[&str]) -> String {
         command.current_dir(self.0.path()).arg("check").args(arguments);
@@ -53,7 +70,7 @@ impl Project {
     #[track_caller]
     fn discovery_trials(&self, arguments: &[&str]) -> (usize, String) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
-        command.env("RETRIAL_LOG", "retrial_check::discover=debug");
+        command.env("RETRIAL_LOG", "retrial_discover=debug");
         let printed = self.check_with(command, 0, arguments);
         (printed.matches("discovery number=").count(), printed)
     }
@@ -512,7 +529,7 @@ fn the_heartbeats_to_a_service_registry_are_no_work() {
     let sample = r#"--records={"order_id": "ORD-10482"}"#;
     let flags = ["--env=MODE=calls", "--env=REGISTRY=1", sample, "--only=terminate", "--pairs=0"];
     assert_has(
-        &Project::new(&[CONSUMER]).check(0, &flags),
+        &Project::new(&[CONSUMER]).check_saved(0, &flags),
         &["best effort (written at the start or by a timer)"],
     );
 }
@@ -544,6 +561,6 @@ fn records_that_change_no_final_value_do_not_pass_unasked() {
     // Beside another output, it is a question. The answer still gives it no verdict.
     let flags = [&flags[..], &["--env=INDEX=1"]].concat();
     let waiver = "--set=contract.shipping.waive.'overwriting *'='a constant'";
-    let report = project.check(0, &[&flags[..], &[waiver]].concat());
+    let report = project.check_saved(0, &[&flags[..], &[waiver]].concat());
     assert_has(&report, &["unknown (records hardly change it", "1 unjudged output"]);
 }

@@ -18,6 +18,15 @@ fn check(mode: &str, code: i32, flags: &str) -> String {
     check_in(&Project::new(&[("main.py", PROGRAM)]), mode, code, &format!("--pairs=0 {flags}"))
 }
 
+/// Like [`check`], with a saved contract that waives what the program's state contains.
+#[track_caller]
+fn check_saved(mode: &str, code: i32, flags: &str) -> String {
+    let mode = format!("--env=MODE={mode}");
+    let fixed = [&*mode, "--records", SAMPLE, "--pairs=0", "--expect=content of *=best-effort"];
+    let all = Vec::from_iter(fixed.into_iter().chain(flags.split(' ')));
+    Project::new(&[("main.py", PROGRAM)]).check_saved(code, &all)
+}
+
 /// Returns the scenario that is discovered and saved.
 #[track_caller]
 fn scenario(mode: &str, flags: &str) -> String {
@@ -54,7 +63,7 @@ fn a_program_with_two_clusters_is_rejected() {
 #[test]
 #[ignore = "needs Python"]
 fn a_binary_file_is_state_only_if_the_program_reads_it_back() {
-    assert_has(&check("checkpoints", 0, "--only=terminate"), &["file checkpoints/*: state"]);
+    assert_has(&check_saved("checkpoints", 0, "--only=terminate"), &["file checkpoints/*: state"]);
     assert_has(
         &check("checkpoints", 1, "--only=terminate --env=BUG=yes"),
         &["neither text nor gzip"],
@@ -63,18 +72,19 @@ fn a_binary_file_is_state_only_if_the_program_reads_it_back() {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_topic_that_a_member_reads_back_is_no_input_and_is_state_only_without_a_count() {
-    assert_has(&check("restores", 0, "--only=terminate"), &["topic progress: state"]);
-    assert_has(
-        &check("restores", 1, "--only=error --fail-fast --env=BUG=yes"),
-        &["content of topic progress is not tested"],
-    );
+fn a_topic_that_a_member_reads_back_is_no_input_and_passes_only_as_saved_state() {
+    let shown = ["is taken for state", "--write", "content of topic progress is not tested"];
+    assert_has(&check("restores", 1, "--only=terminate"), &shown);
+    assert_has(&check_saved("restores", 0, "--only=terminate"), &["topic progress: state"]);
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_database_is_state_only_if_it_has_nothing_but_snapshots() {
-    assert_has(&check("snapshots", 0, "--only=terminate"), &["table * in recovery.db: state"]);
+    assert_has(
+        &check_saved("snapshots", 0, "--only=terminate"),
+        &["table * in recovery.db: state"],
+    );
     for (books, shown) in
         [("table", ": table"), ("pickled", "content of table"), ("counted", "content of table")]
     {
@@ -87,7 +97,7 @@ fn a_database_is_state_only_if_it_has_nothing_but_snapshots() {
 #[test]
 #[ignore = "needs Python"]
 fn what_a_timer_counts_is_no_total() {
-    assert_has(&check("renews_lease", 0, "--only=error"), &["✓ billing loses nothing"]);
+    assert_has(&check_saved("renews_lease", 0, "--only=error"), &["✓ billing loses nothing"]);
     let report = check("renews_lease", 1, "--only=error --fail-fast --env=BUG=yes");
     assert_has(&report, &["table counters in counters.db: lost"]);
 }
@@ -137,7 +147,6 @@ fn work_among_state_does_not_pass() {
 #[test]
 #[ignore = "needs Python"]
 fn a_failed_request_has_its_share_of_a_total_only_together_with_its_other_outputs() {
-    let project = Project::new(&[("main.py", include_str!("fixtures/programs/revenue.py"))]);
     let request = r#"--request=POST http://shop:8000/orders {"id": "ORD-10482", "amount": 25}"#;
     for (bug, code, shown) in [
         ("none", 0, "✓ shop loses nothing"),
@@ -145,22 +154,19 @@ fn a_failed_request_has_its_share_of_a_total_only_together_with_its_other_output
         ("only-charge", 1, "✗ shop loses work"),
     ] {
         let bug = format!("--env=BUG={bug}");
-        assert_has(&project.check(code, &[request, "--pairs=0", "--only=error", &bug]), &[shown]);
+        let project = Project::new(&[("main.py", include_str!("fixtures/programs/revenue.py"))]);
+        let report = project.check_saved(code, &[request, "--pairs=0", "--only=error", &bug]);
+        assert_has(&report, &[shown]);
     }
 }
 
 #[test]
 #[ignore = "needs Python"]
-fn the_checkpoint_of_a_source_may_hold_only_what_it_publishes() {
+fn the_checkpoint_of_a_source_is_state_whose_content_is_a_question() {
     let project = Project::new(&[("main.py", include_str!("fixtures/programs/source.py"))]);
     let request = r#"--request=POST http://shop:8000/orders {"id": "ORD-10482"}"#;
-    for (count, is_asked) in [("none", false), ("text", true), ("binary", true)] {
-        let count = format!("--env=COUNT={count}");
-        let report =
-            project.check(is_asked.into(), &[request, "--pairs=0", "--only=leader-move", &count]);
-        assert_has(&report, &["file position.bin: state"]);
-        assert_eq!(report.contains("content of file position.bin"), is_asked, "{report}");
-    }
+    let report = project.check(1, &[request, "--pairs=0", "--only=leader-move"]);
+    assert_has(&report, &["file position.bin: state", "content of file position.bin"]);
 }
 
 #[test]
@@ -180,7 +186,7 @@ fn a_stop_at_a_bad_record_is_no_loss_if_nothing_shows_how_far_the_program_is() {
 #[ignore = "needs Python"]
 fn a_queue_is_state_although_it_has_ids() {
     for queue in ["file", "spool"] {
-        let report = check("queues", 0, &format!("--only=terminate --env=QUEUE={queue}"));
+        let report = check_saved("queues", 0, &format!("--only=terminate --env=QUEUE={queue}"));
         assert_has(&report, &["file queue/*: state"]);
     }
 }
@@ -240,10 +246,10 @@ fn the_only_output_is_work_although_it_is_a_copy_and_named_like_a_log() {
 fn stored_offsets_are_state_and_outlive_a_recreated_topic() {
     let (only, finding) =
         ("--only=recreate-topic,rewind", "billing loses work after its topic is recreated");
-    let right = check("skips_offsets", 0, &format!("{only} --expect=survives-operators"));
+    let right = check_saved("skips_offsets", 0, &format!("{only} --expect=survives-operators"));
     assert_has(&right, &["file offsets.json: state", "✓ billing goes on after a rewind"]);
     assert_has(
-        &check("skips_offsets", 0, &format!("{only} --env=BUG=yes")),
+        &check_saved("skips_offsets", 0, &format!("{only} --env=BUG=yes")),
         &[&format!("! {finding}")],
     );
     let flags = format!("{only} --env=BUG=yes --expect=survives-operators --fail-fast");
@@ -272,7 +278,7 @@ fn a_program_may_stop_at_a_record_that_parses() {
 #[ignore = "needs Python"]
 fn the_errors_of_two_rounds_do_not_cancel_out_in_a_total() {
     let faults = "--only=malformed,tombstone";
-    assert_has(&check("miscounts", 0, faults), &["✓ billing loses nothing", "Tried 2 of"]);
+    assert_has(&check_saved("miscounts", 0, faults), &["✓ billing loses nothing", "Tried 2 of"]);
     let report = check("miscounts", 1, &format!("{faults} --env=BUG=yes"));
     assert_has(&report, &["✗ billing loses work", "under a tombstone"]);
 }
@@ -291,7 +297,7 @@ fn a_later_duplicate_does_not_make_up_for_a_record_that_kafka_has_lost() {
 #[ignore = "needs Python"]
 fn a_later_total_does_not_make_up_for_a_failed_send() {
     let flags = r#"--only=reset --set=groups.billing.members=1 --set=topics.totals.config."cleanup.policy"=compact"#;
-    check("publishes_total", 0, flags);
+    check_saved("publishes_total", 0, flags);
     let report = check("publishes_total", 1, &format!("{flags} --env=BUG=yes"));
     assert_has(&report, &["✗ billing loses work", "topic totals: lost"]);
 }
@@ -409,24 +415,21 @@ fn fresh_input_follows_a_stale_value() {
     Project::new(&[("main.py", PROGRAM), scenario]).run(0, scenario.0, "billing");
 }
 
-const WAIVES_SHARES: &str = "--expect=the effect of unusual records on totals=best-effort";
+const WAIVES_SHARES: &str = "--expect=totals after unusual records=best-effort";
 
 /// Sends only unusual records, whose share of the totals is waived.
 #[track_caller]
 fn check_unusual(mode: &str, code: i32, flags: &[&str]) -> String {
     let mode = format!("--env=MODE={mode}");
     let fixed = [&*mode, "--records", SAMPLE, "--pairs=0", "--only=unusual", WAIVES_SHARES];
-    Project::new(&[("main.py", PROGRAM)]).check(code, &[&fixed, flags].concat())
+    Project::new(&[("main.py", PROGRAM)]).check_saved(code, &[&fixed, flags].concat())
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_loss_that_unusual_records_make_up_for_does_not_pass() {
-    let report = check("sums_up", 1, "--only=unusual --env=AFTER=skips");
-    assert_has(
-        &report,
-        &["? billing loses nothing", "the effect of unusual records on totals", "1 question"],
-    );
+    let report = check_saved("sums_up", 1, "--only=unusual --env=AFTER=skips");
+    assert_has(&report, &["? billing loses nothing", "totals after unusual records", "1 question"]);
 }
 
 #[test]
@@ -441,15 +444,14 @@ fn the_records_around_an_unusual_one_are_owed_although_a_total_is_not_known() {
 #[test]
 #[ignore = "needs Python"]
 fn a_program_with_state_may_neither_stop_at_an_unusual_record_nor_lose_another() {
-    let project = Project::new(&[("main.py", PROGRAM)]);
     let sample = r#"{"topic": "orders", "key": "CUS-77310", "payload": {"id": "ORD-10482", "customer": "CUS-77310", "amount": 25}}"#;
     let check = |code, flags: &[&str]| {
         let fixed = "--env=MODE=keeps_balances --only=unusual --expect=skips-malformed --pairs=0 --fail-fast";
         let all = fixed.split(' ').chain(["--records", sample]).chain(flags.iter().copied());
-        project.check(code, &Vec::from_iter(all))
+        Project::new(&[("main.py", PROGRAM)]).check_saved(code, &Vec::from_iter(all))
     };
     // Nothing shows which record has made the balance without a customer. That is all that keeps the correct program from a pass.
-    let question = ["the effect of unusual records on totals", "FAIL 1 question to answer"];
+    let question = ["totals after unusual records", "FAIL 1 question to answer"];
     assert_has(&check(1, &["--env=SENDS=yes"]), &question);
     assert_has(&check(0, &["--env=SENDS=yes", WAIVES_SHARES]), &["✓ billing loses nothing"]);
     for (flags, shown) in [
@@ -464,43 +466,16 @@ fn a_program_with_state_may_neither_stop_at_an_unusual_record_nor_lose_another()
 
 #[test]
 #[ignore = "needs Python"]
-fn a_total_that_does_not_grow_with_the_records_after_an_unusual_one_is_a_question() {
-    for (flags, code, shown) in [
-        ("--env=AFTER=none", 0, "✓ billing loses nothing"),
-        ("--env=AFTER=debits", 0, "✓ billing loses nothing"),
-        ("--env=AFTER=stops", 1, "balance has not reached"),
-        ("--env=AFTER=resets", 1, "balance has not reached"),
-        ("--env=AFTER=none --env=PINGS=yes", 0, "✓ billing loses nothing"),
-        ("--env=AFTER=stops --env=PINGS=yes", 1, "growth of POST payments/charges"),
-    ] {
-        assert_has(&check_unusual("sums_up", code, &Vec::from_iter(flags.split(' '))), &[shown]);
-    }
-}
-
-#[test]
-#[ignore = "needs Python"]
 fn a_hang_after_an_unusual_record_is_found_although_no_total_shows_it() {
-    let growth = "--expect=growth of table books in books.db after unusual records=best-effort";
-    let flags = ["--env=AFTER=hangs", "--expect=skips-malformed", "--fail-fast", growth];
+    let flags = ["--env=AFTER=hangs", "--expect=skips-malformed", "--fail-fast"];
     assert_has(&check_unusual("sums_up", 1, &flags), &["✗ billing stops at a bad record"]);
-}
-
-#[test]
-#[ignore = "needs Python"]
-fn a_total_may_have_a_limit_that_only_an_unusual_record_reaches() {
-    let (limit, name) =
-        ("--env=LIMIT=1000000", "growth of table books in books.db after unusual records");
-    let report = check_unusual("sums_up", 1, &[limit]);
-    assert_has(&report, &[&format!("waive.{name:?}"), "1 question to answer"]);
-    assert!(!report.contains('✗'), "{report}");
-    check_unusual("sums_up", 0, &[limit, &format!("--expect={name}=best-effort")]);
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_member_is_killed_between_two_files_and_resumes_from_them() {
     assert_has(
-        &check("archives", 0, "--only=kill"),
+        &check_saved("archives", 0, "--only=kill"),
         &["with 2 members", "✓ billing loses nothing"],
     );
     let report = check("archives", 1, "--only=kill --fail-fast --env=BUG=yes");
@@ -626,4 +601,43 @@ fn an_operator_is_told_of_a_paused_partition_and_of_settings_but_not_of_code() {
         &["has paused orders-", "isolation.level=read_committed", "session.timeout.ms=45000"],
     );
     assert!(!report.contains("Resume a paused"), "{report}");
+}
+
+#[test]
+#[ignore = "needs Python and Redis"]
+fn the_removal_of_a_key_that_does_not_exist_is_owed() {
+    let project = Project::new(&[
+        ("main.py", include_str!("fixtures/programs/unchanged.py")),
+        ("service.py", include_str!("../benches/corpus/services/service.py")),
+    ]);
+    let flags = ["--records", SAMPLE, "--pairs=0", "--only=error", "--env=STORE=redis"];
+    project.check(0, &flags);
+    let report = project.check(1, &[&flags[..], &["--env=BUG=yes", "--fail-fast"]].concat());
+    assert_has(&report, &["✗ billing loses work", "redis cache:*: lost"]);
+}
+
+#[test]
+#[ignore = "needs Python, PostgreSQL and MariaDB"]
+fn an_update_that_never_changes_a_row_is_not_tested() {
+    for store in ["postgres", "mysql"] {
+        let project = Project::new(&[
+            ("main.py", include_str!("fixtures/programs/unchanged.py")),
+            ("service.py", include_str!("../benches/corpus/services/service.py")),
+            (
+                "schema.sql",
+                "create table carts (id text, state text); create table orders (id text, state text);",
+            ),
+        ]);
+        let store = format!("--env=STORE={store}");
+        let flags = [
+            "--records",
+            SAMPLE,
+            "--pairs=0",
+            "--only=leader-move",
+            "--migrations=schema.sql",
+            &store,
+        ];
+        let report = project.check(1, &flags);
+        assert_has(&report, &["the effect of UPDATE carts is not tested", "1 question to answer"]);
+    }
 }

@@ -16,7 +16,7 @@ from pathlib import Path
 HOME = Path(__file__).resolve().parent
 ROOT = HOME.parent.parent
 WORK = ROOT / "target/truth"
-CORPUS = ROOT / "src/programs/attribution/tests/corpus"
+CORPUS = ROOT / "src/programs/propose/tests/corpus"
 MAX_TRIALS = 3
 
 sys.dont_write_bytecode = True

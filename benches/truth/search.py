@@ -30,9 +30,6 @@ SYMPTOMS = {
 }
 # Two calls cannot be atomic. So even this twin is truly wrong if its caller gives up between them.
 ACCEPTED = {"web-second-call": '\n[[accept]]\nfinding = "billing loses work (failed-in-part)"\nreason = "it has no outbox"\n'}
-# Unusual records add to the totals of these twins, so no check can know them. The question is neither a pass nor an accusation.
-SHARE_TOTALS = {"running-total", "write-behind", "repeated-increment", "anonymous-calls"}
-UNKNOWN_TOTAL = "the effect of unusual records on totals"
 LATE = HOME / "late"
 ANSWERS = tomllib.loads((HOME / "answers.toml").read_text())
 # Unrelated lines at the start of a program. They change its timing, its memory layout or its random numbers.
@@ -99,7 +96,7 @@ def check(retrial, work, service, variant, *flags):
         symptom = claim["symptom"] if finding["status"] == "violated" else "unknown"
         if claim["required"] or (symptom == SYMPTOMS[service.breaks][0] and "resent-after-restart" not in finding["title"]):
             failures.append((symptom, f"{finding['title']}: {finding['trigger']}", finding))
-    failures += [("unknown", question["what"], {}) for question in result["questions"]]
+    failures += [("question", question["what"], {}) for question in result["questions"]]
     seconds = after.children_user + after.children_system - before.children_user - before.children_system
     return failures, 1 + result["coverage"]["faults"]["tried"] + result["coverage"]["pairs"]["tried"], seconds
 
@@ -190,12 +187,13 @@ def measure_twins(retrial, work, services):
     accused, asked, costs = 0, 0, []
     for service in services:
         failures, rounds, seconds = check(retrial, work, service, "base")
-        is_accused = any(service.name not in SHARE_TOTALS or not title.startswith(UNKNOWN_TOTAL) for _, title, _ in failures)
+        # A question is neither a pass nor an accusation.
+        is_accused = any(symptom != "question" for symptom, _, _ in failures)
         print_result(service, "ACCUSED" if is_accused else "asked" if failures else "passes", failures, rounds, seconds)
         accused += is_accused
         asked += bool(failures) and not is_accused
         costs.append(seconds)
-    print(f"{accused} of {len(services)} twins accused and {asked} asked about a total, "
+    print(f"{accused} of {len(services)} twins accused and {asked} asked, "
           f"in a median of {statistics.median(costs):.1f} CPU-seconds")
     return accused == 0
 

@@ -9,9 +9,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use retrial_check::locate::locate;
-use retrial_check::{
-    CheckError, Discovered, Fault, Options, Outcome, Program, Progress, Sample, describe, discover,
-};
+use retrial_check::{CheckError, Fault, Options, Outcome, Progress, describe};
+use retrial_discover::{Discovered, Program, Sample, discover};
 use retrial_env::Lock;
 use retrial_harness::report::{
     CheckReport, Conclusion, Finding, Location, Question, Severity, Shard, Status,
@@ -123,7 +122,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     // The search's own error matters more.
     let mut outcome = outcome.inspect_err(|_| drop(session.restore_announced()))?;
     if let Some(found) = found {
-        outcome.add_discovery(found);
+        outcome.add_discovery(found.notes, found.gaps);
     }
     session.conclude(&outcome, streams)
 }
@@ -448,7 +447,8 @@ impl Session<'_> {
             }
             for question in outcome.early_questions() {
                 if asked.insert((question.of.clone(), question.answer.clone())) {
-                    text += &early_question(&question, self.limits, streams);
+                    text +=
+                        &early_question(&self.with_write_command(question), self.limits, streams);
                 }
             }
             so_far = outcome;
@@ -464,7 +464,22 @@ impl Session<'_> {
     fn report(&self, outcome: &Outcome, is_interrupted: bool) -> CheckReport {
         let shard =
             self.shard.clone().map(|shard| Shard { reference: outcome.reference.clone(), ..shard });
-        CheckReport { source: self.source.clone(), shard, ..outcome.report(is_interrupted) }
+        let mut report = outcome.report(is_interrupted);
+        report.questions =
+            report.questions.into_iter().map(|it| self.with_write_command(it)).collect();
+        CheckReport { source: self.source.clone(), shard, ..report }
+    }
+
+    /// Names the `--write` that saves the contract, if that answers a question.
+    fn with_write_command(&self, mut question: Question) -> Question {
+        if question.what.ends_with(retrial_history::Question::UNSAVED) {
+            let file = quoted(&self.pending.file);
+            question.what += &match self.pending.discovered {
+                Some(_) => format!(". To save it, repeat this command with `--write {file}`"),
+                None => format!(". To save it, run `retrial check --write {file}`"),
+            };
+        }
+        question
     }
 
     /// Saves and prints the report of a check that has ended or has been stopped.

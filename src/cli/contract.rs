@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use retrial_check::{CheckError, Discovered, Options, describe, expectations, propose};
+use retrial_check::{CheckError, Options, describe, expectations, propose};
+use retrial_discover::Discovered;
 use retrial_plan::{ContractPlan, Plan};
 use retrial_report::{Tone, fit, quoted};
 use retrial_scenario::{Scenario, contracts, with_contracts};

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use retrial_check::locate::{State, locate};
-pub(super) use retrial_check::{Fault, Request, Requirement, Response, Selection};
+pub(super) use retrial_check::{Fault, Requirement};
+pub(super) use retrial_discover::{Request, Response, Selection};
 pub(super) use retrial_host::{allow_unconfined, install};
 use retrial_plan::Plan;
 use retrial_report::Tone;

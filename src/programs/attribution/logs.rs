@@ -19,21 +19,18 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Logs {
     /// The number of committed copies of each record that does not have exactly one.
-    pub(crate) copies: BTreeMap<RecordId, usize>,
+    pub copies: BTreeMap<RecordId, usize>,
     /// The records without a copy that were acknowledged and committed. With `acks=0`, each send counts as acknowledged.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) lost: BTreeSet<RecordId>,
+    pub lost: BTreeSet<RecordId>,
     /// The records whose last copy follows one that was sent later. Each has the latest such send, and its distance from that in the log.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) late: BTreeMap<RecordId, (EventId, usize)>,
+    pub late: BTreeMap<RecordId, (EventId, usize)>,
     /// The committed records whose transaction was still open at a milestone, each with the last such milestone.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) open_at: BTreeMap<RecordId, EventId>,
-    /// The records that are counted although they may be missing. Only an upper bound has any.
-    #[serde(skip)]
-    pub(crate) unconfirmed: BTreeSet<RecordId>,
+    pub open_at: BTreeMap<RecordId, EventId>,
     /// By group and producer, the numbers of the records that had to be processed; `None` for all.
-    pub(crate) required: Option<BTreeMap<String, BTreeMap<String, BTreeSet<u64>>>>,
+    pub required: Option<BTreeMap<String, BTreeMap<String, BTreeSet<u64>>>>,
 }
 
 /// Where a copy of a record is.
@@ -61,11 +58,11 @@ impl Logs {
         Logs { required: Some(by_group), ..logs }
     }
 
-    pub(crate) fn copies(&self, record: &RecordId) -> usize {
+    pub fn copies(&self, record: &RecordId) -> usize {
         self.copies.get(record).copied().unwrap_or(1)
     }
 
-    pub(crate) fn is_required(&self, group: &str, producer: &str, number: u64) -> bool {
+    pub fn is_required(&self, group: &str, producer: &str, number: u64) -> bool {
         self.required.as_ref().is_none_or(|groups| {
             let numbers = groups.get(group).and_then(|producers| producers.get(producer));
             numbers.is_some_and(|numbers| numbers.contains(&number))
@@ -220,13 +217,13 @@ impl Sends {
 
     /// Returns the logs with the fewest copies of each record and, if they differ, with the most. Neither shows a record that Kafka has
     /// lost after its acknowledgement, or a transmission that has arrived after a later record.
-    pub(crate) fn bounds(&self) -> Vec<Logs> {
+    pub fn bounds(&self) -> Vec<Logs> {
         let mut bounds = vec![self.lower_bound(), self.upper_bound()];
         bounds.dedup();
         bounds
     }
 
-    pub(crate) fn lower_bound(&self) -> Logs {
+    pub fn lower_bound(&self) -> Logs {
         self.logs(|_, send| match self.success(send) {
             Success::Yes => (1, send.place()),
             Success::Maybe | Success::No => (0, None),
@@ -234,13 +231,10 @@ impl Sends {
     }
 
     fn upper_bound(&self) -> Logs {
-        let logs = self.logs(|_, send| match self.success(send) {
+        self.logs(|_, send| match self.success(send) {
             Success::Yes | Success::Maybe => (send.transmissions, send.place()),
             Success::No => (0, None),
-        });
-        let unconfirmed =
-            self.records.iter().filter(|(_, send)| self.success(send) == Success::Maybe);
-        Logs { unconfirmed: unconfirmed.map(|(record, _)| record.clone()).collect(), ..logs }
+        })
     }
 
     /// `copies` returns the number of the copies of a record, and the place of the last if that is known.

@@ -17,16 +17,16 @@ use serde::{Deserialize, Serialize};
 /// An event that matters to a contract.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Observation {
-    pub(crate) id: EventId,
+    pub id: EventId,
     /// Virtual time, in nanoseconds.
-    pub(crate) at: u64,
-    pub(crate) node: NodeName,
-    pub(crate) fact: Fact,
+    pub at: u64,
+    pub node: NodeName,
+    pub fact: Fact,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Fact {
+pub enum Fact {
     Input(Arc<Input>),
     Output(Arc<Output>),
     /// A record was sent to this topic.
@@ -48,6 +48,8 @@ pub(crate) enum Fact {
     Healed,
     /// The program has read from this output.
     ReadBack(Arc<str>),
+    /// A store has executed this update or deletion, and it has changed something or not.
+    Updated(Arc<str>, bool),
 }
 
 impl Observation {
@@ -66,6 +68,9 @@ impl Observation {
                 Fact::Irregular(record.clone(), *irregularity)
             }
             EventKind::Program(ProgramEvent::ReadBack { output }) => Fact::ReadBack(output.clone()),
+            EventKind::Program(ProgramEvent::Updated { what, has_changed }) => {
+                Fact::Updated(what.clone(), *has_changed)
+            }
             EventKind::Program(action) if action.accepts() => Fact::Accepted(match action {
                 ProgramEvent::Responded { request, .. } => Some(*request),
                 _ => None,
@@ -91,23 +96,23 @@ impl Observation {
 }
 
 /// Returns the machine of a client. Each but the first in a process is named `MACHINE+SUFFIX`.
-pub(crate) fn machine_of(client: &str) -> &str {
+pub fn machine_of(client: &str) -> &str {
     client.split_once('+').map_or(client, |(machine, _)| machine)
 }
 
 /// The observations of one trial or serial run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Recording {
-    pub(crate) observations: Vec<Observation>,
+    pub observations: Vec<Observation>,
     /// The virtual time of its end, in nanoseconds.
-    pub(crate) end: u64,
-    pub(crate) groups: BTreeMap<Arc<str>, Group>,
+    pub end: u64,
+    pub groups: BTreeMap<Arc<str>, Group>,
     /// The records that may have been aborted, each with the first event of its transaction.
-    pub(crate) aborted: BTreeMap<RecordId, EventId>,
+    pub aborted: BTreeMap<RecordId, EventId>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Group {
+pub struct Group {
     pub members: Vec<NodeName>,
     /// The topics whose records are its inputs.
     pub inputs: BTreeSet<Arc<str>>,

@@ -150,7 +150,8 @@ pub(crate) fn when(event: EventName, after: Option<&str>) -> Trigger {
     Trigger::When { event, of: None, record: None, count: 1, after: after.map(str::to_owned) }
 }
 
-pub(crate) fn step(id: Option<&str>, trigger: Trigger, action: Action) -> Step {
+/// Returns a step without narration.
+pub fn step(id: Option<&str>, trigger: Trigger, action: Action) -> Step {
     Step { id: id.map(str::to_owned), trigger, action, rejected: None, clicked: false, say: None }
 }
 

@@ -7,7 +7,6 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `discover` | writes a scenario for a command line, from what the program does |
 //! | `expectations` | the `[[expect]]` tables that `--write` adds to it |
 //! | `space`, `faults` | the table of faults, and the steps of each |
 //! | `options`, `claims`, `outputs` | what each round is checked for, and what is not judged |
@@ -28,7 +27,6 @@ mod blame;
 mod claims;
 mod contracts;
 mod coverage;
-mod discover;
 mod error;
 mod expectations;
 mod faults;
@@ -58,7 +56,6 @@ mod verdicts;
 
 pub use claims::Semantics;
 pub use contracts::propose;
-pub use discover::{Discovered, Program, Request, Response, Sample, Selection, discover};
 pub use error::CheckError;
 pub use expectations::expectations;
 pub use merge::merge;
@@ -68,3 +65,11 @@ pub use report::describe;
 pub use search::{Progress, check};
 pub use space::Fault;
 pub use terminal::text;
+
+/// What discovery needs in order to run trials like those of a check.
+pub mod trials {
+    pub use crate::faults::step;
+    pub use crate::outputs::is_internal;
+    pub use crate::points::activities;
+    pub use crate::stage::{BACKOFF, Serial, economise, paced, unclaimed_plan};
+}

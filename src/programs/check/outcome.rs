@@ -201,9 +201,9 @@ impl Finding {
 
 impl Outcome {
     /// Adds what the discovery of its scenario has used and left out.
-    pub fn add_discovery(&mut self, found: crate::discover::Discovered) {
-        self.sources = found.notes;
-        self.coverage.gaps.splice(..0, found.gaps);
+    pub fn add_discovery(&mut self, sources: Vec<String>, gaps: Vec<String>) {
+        self.sources = sources;
+        self.coverage.gaps.splice(..0, gaps);
     }
 
     /// Returns the results of a check that has tried nothing yet.

@@ -1,9 +1,9 @@
 //! What a check says about each output and each peer, and when those keep it from passing.
 
-use retrial_attribution::hint;
 use retrial_history::{Change, Medium, ProgramEvent, Standing};
 use retrial_host::Observations;
 use retrial_plan::{Occasion, Plan, Untested, is_changelog, matches_masked, matches_pattern};
+use retrial_propose::hint;
 use retrial_types::SortedMap;
 use retrial_verdicts::Trial;
 
@@ -147,7 +147,7 @@ pub(crate) fn silent_peers(
 }
 
 /// True for the topics of Kafka itself, and for those in which frameworks keep their state.
-pub(crate) fn is_internal(topic: &str) -> bool {
+pub fn is_internal(topic: &str) -> bool {
     topic.starts_with("__")
         || is_changelog(topic)
         || topic.ends_with("-repartition")

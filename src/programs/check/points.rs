@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use retrial_attribution::looks_like_work;
 use retrial_history::{Change, EventId, NodeName, Output, Standing};
 use retrial_plan::{EARLY_OR_LAST, EventName::*, Plan};
+use retrial_propose::looks_like_work;
 use retrial_trial::{ActKind, Acts};
 use retrial_types::{SortedMap, SortedSet};
 use retrial_verdicts::Trial;
@@ -13,7 +13,8 @@ use crate::{claims::is_under_test, space::Aim};
 
 /// One kind of action.
 #[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Point {
+pub struct Point {
+    /// Who does what.
     pub kind: ActKind,
     /// The service or server of an exchange.
     pub peer: Option<NodeName>,
@@ -26,14 +27,16 @@ pub(crate) struct Point {
 }
 
 /// One action of a program under test.
-pub(crate) struct Activity {
+pub struct Activity {
+    /// The event that shows it.
     pub event: EventId,
     machine: NodeName,
+    /// What kind of action it is.
     pub point: Point,
 }
 
 /// Returns the actions of the programs under test, in order.
-pub(crate) fn activities(trial: &Trial) -> Vec<Activity> {
+pub fn activities(trial: &Trial) -> Vec<Activity> {
     let (plan, history) = (&*trial.plan, &trial.history);
     let (mut acts, mut all) = (Acts::default(), Vec::<Activity>::new());
     let mut has_written = SortedSet::new();
@@ -163,7 +166,7 @@ impl Point {
         Point { kind, peer: None, is_write: false, times: 1, final_times: 1 }
     }
 
-    pub fn fits(&self, aim: Aim) -> bool {
+    pub(crate) fn fits(&self, aim: Aim) -> bool {
         let name = self.kind.name;
         match aim {
             Aim::Topic | Aim::Fetch => name == Polled,

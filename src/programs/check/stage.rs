@@ -19,7 +19,7 @@ use crate::outputs::is_internal;
 use crate::space::Sample;
 
 /// The time after which a supervisor restarts a program that has failed: the first back-off of Kubernetes.
-pub(crate) const BACKOFF: Span = Span::from_millis(10_000);
+pub const BACKOFF: Span = Span::from_millis(10_000);
 /// The time after which a program that a step has ended is restarted.
 pub(crate) const RESTART: Span = Span::from_millis(1_000);
 /// The records of each source in a full serial run, and so the most that a trial can send unless its contracts are general.
@@ -33,7 +33,7 @@ pub(crate) const MAX_LOAD: u64 = 40;
 
 /// How much of the input of paced sources the serial runs have.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Serial {
+pub enum Serial {
     /// Only enough to show what each sample causes.
     Brief,
     /// All that a trial sends.
@@ -378,7 +378,7 @@ pub(crate) fn capacity(plan: &Plan) -> u64 {
 ///
 /// # Errors
 /// Says why its input has to be sent as the scenario says.
-pub(crate) fn paced(plan: &Plan, serial: Serial) -> Result<Plan, &'static str> {
+pub fn paced(plan: &Plan, serial: Serial) -> Result<Plan, &'static str> {
     let producers = || plan.producers.values().filter(|it| !it.is_program());
     let schedules = producers().map(|it| (&it.start, it.records, it.interval()));
     let schedules: Vec<_> = schedules
@@ -501,6 +501,11 @@ fn probe(plan: &Plan) -> (u64, Vec<String>) {
     (size, unreached)
 }
 
+/// Returns the plan that the trials of a check start from, without any expectation.
+pub fn unclaimed_plan(plan: &Plan) -> Plan {
+    base_plan(plan, &[])
+}
+
 /// Returns the plan without its faults, with a supervisor for each program, and with the claims as its expectations.
 pub(crate) fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
     let mut base = without_faults(plan);
@@ -535,7 +540,7 @@ pub(crate) fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
 }
 
 /// Adds the settings that make trials cheaper, unless the plan has its own.
-pub(crate) fn economise(plan: &mut Plan) {
+pub fn economise(plan: &mut Plan) {
     if plan.has_programs() {
         plan.run.timer_slack.get_or_insert(Span::from_millis(100));
         // No client can see the controller's no-op records.

@@ -174,6 +174,21 @@ pub struct Question {
 }
 
 impl Question {
+    /// How the question about a guess of a proposed contract ends.
+    pub const UNSAVED: &'static str =
+        "That is a guess, so a check passes only with a saved contract";
+
+    /// Returns the question about a guess of a proposed contract. `retrial check --write` answers it too.
+    pub fn unsaved(of: &str, guess: &str, answer: String) -> Question {
+        let what = format!("{guess}. {}", Question::UNSAVED);
+        Question { of: of.into(), about: None, outputs: Vec::new(), what, answer }
+    }
+
+    /// True if it is such a question.
+    pub fn needs_saving(&self) -> bool {
+        self.what.ends_with(Question::UNSAVED)
+    }
+
     /// Returns a question about something that is not tested. Waiving this name answers it.
     pub fn untested(of: &str, name: impl fmt::Display, why: &str) -> Question {
         let name = name.to_string();
@@ -195,15 +210,6 @@ impl Question {
              output with the id of each record, such as a ledger, would show that loss"
         );
         Question { outputs, ..Question::untested(of, Untested::UnusualShares, &why) }
-    }
-
-    /// Returns the question about a total that a lost, repeated or reordered record may have balanced.
-    pub fn of_lost_record(of: &str, output: Arc<str>, what: &str) -> Question {
-        let why = format!(
-            "{what}. It does not matter if the producer has acks=all and idempotence, and the program sends a value after each failure without waiting for further input"
-        );
-        let question = Question::untested(of, Untested::LostRecords(&output), &why);
-        Question { outputs: vec![output], ..question }
     }
 
     /// Returns the line that waives a name.

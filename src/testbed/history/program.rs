@@ -163,6 +163,9 @@ pub enum ProgramEvent {
     Paused { partition: TopicPartition, since: u64 },
     /// The record is about to be sent with an unusual value. `how` completes a sentence whose subject is the record.
     Unusual { record: RecordId, how: Arc<str> },
+    /// A store has executed an update or a deletion of a real program, named as in `PeerRequested`. Those of a kind are recorded
+    /// until the first that changes something.
+    Updated { what: Arc<str>, has_changed: bool },
 }
 
 impl ProgramEvent {

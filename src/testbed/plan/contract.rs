@@ -34,10 +34,13 @@ pub struct ContractPlan {
     /// Lines on stdout and stderr are compared only if they are listed here.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub require: IndexMap<String, Level>,
-    /// The outputs that are compared by the final value of each entry, because several records write one entry.
+    /// How each output is compared with the serial run. The default is "each".
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub compare: IndexMap<String, ComparedBy>,
+    /// An earlier spelling of `compare`: these outputs are compared by "last" or, if their content has an amount, by "sum".
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub by_final_value: Vec<String>,
-    /// The topics among those whose updates the program may merge, as the cache of Kafka Streams does. An entry is the last
+    /// The topics whose updates the program may merge, as the cache of Kafka Streams does. An entry is the last
     /// record with one key and the same values in these further fields, such as the start of a window. If at most eight
     /// records have the id in its key, it is compared only after the last of them.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
@@ -108,6 +111,35 @@ pub enum Level {
 
 named!(Level);
 
+/// The law by which an output is compared with the serial run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum ComparedBy {
+    /// The output carries the id of a record, and each record must have its outputs.
+    Each,
+    /// Each key ends with the value that the serial run gives it, or that a repeated record gives it there.
+    Last,
+    /// A number lies between what was owed and what was delivered: a field with an amount such as {+25}, or else the number of
+    /// equal outputs.
+    Sum,
+}
+
+named!(ComparedBy);
+
+impl ComparedBy {
+    /// Says what it cannot see; `None` if it sees each record.
+    pub fn blind_spot(self) -> Option<&'static str> {
+        match self {
+            ComparedBy::Each => None,
+            ComparedBy::Last => {
+                Some("a lost or wrong write does not show if a later record overwrites it")
+            }
+            ComparedBy::Sum => Some("a loss and a duplicate that cancel out do not show"),
+        }
+    }
+}
+
 /// One output that a sample causes.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -129,7 +161,8 @@ pub struct CausedOutput {
     /// {$payment} is a generated id or a sequence number: the same in all outputs of one record, and in no other's.
     /// {$same:pin} is the same in all outputs of one record, and other records may have it too.
     /// {any:paid:free} is one of those words. {serial} depends on the record, and must be as in the serial run. So must
-    /// {+25}, a number that each record increases by 25, and any header of a request that is not listed. In a name, *
+    /// any header of a request that is not listed. {+25} is a sum to which each record adds 25, and {+value.amount} one to which
+    /// it adds that field. With {+serial} it adds what it does in the serial run. In a name, *
     /// stands for any text. A list whose elements are named without their indices is a batch: each is an output of its own.
     #[serde(default)]
     pub content: IndexMap<String, String>,
@@ -137,6 +170,13 @@ pub struct CausedOutput {
     /// difference too. A long value is written as its checksum: {crc32c:1a2b3c4d}.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub first: IndexMap<String, String>,
+}
+
+impl CausedOutput {
+    /// True if it has a number to which each record adds an amount.
+    pub fn has_sum(&self) -> bool {
+        self.content.values().any(|pattern| pattern.starts_with("{+"))
+    }
 }
 
 /// An output that may complete a record in place of its usual ones.
@@ -259,6 +299,18 @@ impl ContractPlan {
         longest_match(&self.mask, output).map_or(&[], |(_, fields)| fields)
     }
 
+    /// Returns how an output is compared.
+    pub fn comparison_of(&self, output: &str) -> ComparedBy {
+        let is_named = |written: &String| matches_masked(written, output);
+        let has_sum = || self.causes.iter().any(|it| is_named(&it.output) && it.has_sum());
+        match self.compare.iter().find(|(written, _)| is_named(written)) {
+            Some((_, comparison)) => *comparison,
+            None if !self.by_final_value.iter().any(is_named) => ComparedBy::Each,
+            None if has_sum() => ComparedBy::Sum,
+            None => ComparedBy::Last,
+        }
+    }
+
     /// Returns what is required of an output.
     pub fn level_of(&self, output: &str) -> Option<Level> {
         let (_, level) = longest_match(&self.require, output)?;
@@ -292,10 +344,12 @@ impl ContractPlan {
     pub fn is_general(&self) -> bool {
         let is_general = |cause: &CausedOutput| {
             cause.sample.is_some()
+                && self.comparison_of(&cause.output) == ComparedBy::Each
                 && cause.times != Some(0)
+                && !cause.has_sum()
                 && cause.content.values().all(|value| !value.contains("{serial}"))
         };
-        self.by_final_value.is_empty() && self.causes.iter().all(is_general)
+        self.causes.iter().all(is_general)
     }
 
     /// Returns it without what a proposal has taken from the serial runs, so that the next one starts afresh.
@@ -330,6 +384,8 @@ pub enum Untested<'n> {
     Gaps(&'n str),
     /// An output whose entries hardly any record changes.
     Unchanged(&'n str),
+    /// An update or a deletion that never changes anything, such as `UPDATE orders`.
+    Update(&'n str),
     /// A field of this output that is masked, although records change it.
     Masked(&'n str, &'n str),
     /// A story whose later part is read before its part in this topic.
@@ -344,8 +400,6 @@ pub enum Untested<'n> {
     Unexpected(&'n str),
     /// What it writes to this output for a record that is malformed or unusual, or lacks its key or value.
     OfBadRecords(&'n str),
-    /// Whether a total in this output still grows with each record after unusual ones.
-    Growth(&'n str),
     /// Whether a total in this output only looks right, because later work has made up for a lost, repeated or reordered record.
     LostRecords(&'n str),
     /// Whether the late write of a zombie to this output erases what later records have done.
@@ -354,11 +408,9 @@ pub enum Untested<'n> {
     Delays(&'n str),
     /// What it writes to this output after a record's alternative.
     AfterAlternative(&'n str),
-    /// Whether the further writes to this total for an input that has failed are retries, or a wrong compensation.
-    Compensation(&'n str),
     /// The order among the records that one input causes in this topic.
     Order(&'n str),
-    /// The sends to this output that a serial run aborts, and may or may not have retried.
+    /// The sends to this output that a serial run aborts.
     Aborted(&'n str),
     /// The partitions of this output to which a key goes, or to which one record causes equal sends.
     Partitions(&'n str),
@@ -396,6 +448,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Sample(sample) => write!(f, "sample {sample}"),
             Untested::Gaps(output) => write!(f, "gaps in {output}"),
             Untested::Unchanged(output) => write!(f, "overwriting {output}"),
+            Untested::Update(what) => write!(f, "the effect of {what}"),
             Untested::Masked(output, field) => write!(f, "{field} in {output}"),
             Untested::Writers(output) => write!(f, "order of writers at {output}"),
             Untested::Alternatives(topic) => write!(f, "alternatives in {topic}"),
@@ -407,21 +460,17 @@ impl std::fmt::Display for Untested<'_> {
             Untested::AfterAlternative(output) => {
                 write!(f, "further writes to {output} after an alternative")
             }
-            Untested::Compensation(output) => {
-                write!(f, "repeated writes to {output} for failed inputs")
-            }
-            Untested::Growth(output) => write!(f, "growth of {output} after unusual records"),
             Untested::LostRecords(output) => {
                 write!(f, "the effect of delivery errors on {output}")
             }
             Untested::LateWrites(output) => write!(f, "late writes to {output}"),
             Untested::Delays(output) => write!(f, "delays of {output}"),
             Untested::Order(output) => write!(f, "order of writes to {output}"),
-            Untested::Aborted(output) => write!(f, "aborted sends to {output}"),
+            Untested::Aborted(output) => write!(f, "aborted records in {output}"),
             Untested::Partitions(output) => write!(f, "partitions of {output}"),
             Untested::State(output) => write!(f, "content of {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
-            Untested::UnusualShares => f.write_str("the effect of unusual records on totals"),
+            Untested::UnusualShares => f.write_str("totals after unusual records"),
             Untested::Responses => f.write_str("the content of responses"),
             Untested::NewKeys => f.write_str("the partition of a new or null key"),
             Untested::RetryFields => f.write_str("further fields of retries"),

@@ -82,7 +82,7 @@ pub use chaos::{ChaosFault, ChaosPlan, Victim};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
 pub use code::{Code, CodeAct, CodeByName, CodeEffect, Function};
 pub use contract::{
-    Alternative, CausedOutput, ContractPlan, Level, Occasion, Untested, longest_match,
+    Alternative, CausedOutput, ComparedBy, ContractPlan, Level, Occasion, Untested, longest_match,
     matches_masked, matches_parts, matches_pattern,
 };
 pub use discovery::{Discovery, SMTPS_PORT};

@@ -186,6 +186,8 @@ sentences! {
         Classified { record, class } "{record} is a record of {class}";
         CallDeduplicated { caller } "recognises the idempotency key of {caller}";
         ReadBack { output } "reads {output} back";
+        Updated { what, has_changed: true } "changes something with {what}";
+        Updated { what, has_changed: false } "changes nothing with {what}";
         Paused { partition } "no longer fetches {partition}";
         Unusual { record, how } "prepares {record}, which {how}";
         Hung { how } "{how}";

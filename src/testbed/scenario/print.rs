@@ -1,6 +1,6 @@
 //! Writes a plan as a scenario file, so that a hunt can save what it finds. Loading the file yields the same plan.
 
-use retrial_plan::{ContractPlan, Plan};
+use retrial_plan::{ComparedBy, ContractPlan, Plan};
 use toml::{Table, Value};
 
 use super::shorthand::{fold, short_name};
@@ -69,7 +69,14 @@ fn contract_tables(name: &str, contract: &ContractPlan) -> String {
                 continue;
             };
             for (name, value) in entries {
-                text.push_str(&format!("{key}.{} = {}\n", toml_key(&name), in_line(&value)));
+                let comparison = value.clone().try_into().ok().filter(|_| key == "compare");
+                let remark = comparison.and_then(ComparedBy::blind_spot);
+                let remark = remark.map(|it| format!(" # {it}")).unwrap_or_default();
+                text.push_str(&format!(
+                    "{key}.{} = {}{remark}\n",
+                    toml_key(&name),
+                    in_line(&value)
+                ));
             }
         }
     }

@@ -6,14 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_history::{Field, Output};
 
 use super::subject::Subject;
-use crate::{
-    judge::{
-        declared::{Declared, Problem, is_removal, only_column},
-        ids::{InputIndex, has_digit, words},
-        items::{lists, payload, without_indices},
-        ledger::{Ledger, Match},
-    },
-    propose::ids_line,
+use crate::judge::{
+    declared::{Declared, Problem, is_removal, only_column},
+    ids::{InputIndex, has_digit, words},
+    items::{lists, payload, without_indices},
+    ledger::{Ledger, Match},
 };
 
 impl Subject {
@@ -27,7 +24,7 @@ impl Subject {
         if let Some(absent) = self.absent_id() {
             format!("{start}: {absent}")
         } else if let Some(line) =
-            ids_line(&self.judge(), &scope).filter(|_| !self.spec.has_serial_run)
+            (self.patches.ids)(&self.judge(), &scope).filter(|_| !self.spec.has_serial_run)
         {
             format!(
                 "{start}, because a real program makes the records. List the fields that identify one under [contract.{}], such as {line}",

@@ -10,8 +10,8 @@ mod retried;
 mod review;
 mod subject;
 mod trial;
-mod turns;
 
+pub use patches::{Patches, Unmatched};
 pub use review::Awaited;
 pub use subject::Derived;
 pub use trial::Attribution;

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use retrial_history::{Change, Delivery, Medium, Output, ProgramEvent};
 use retrial_plan::Action;
 
-use super::{patches, subject::Subject};
+use super::subject::Subject;
 use crate::{
-    fold::turns::{Turn, turn},
     judge::{
         Eligible,
         ids::InputIndex,
@@ -139,7 +138,7 @@ impl Subject {
         let (judge, mut differing) = (self.judge(), Vec::new());
         let mut reading = judge.read(write, eligible);
         let assumptions =
-            patches::assume(&judge, write, eligible == Eligible::Alternatives, &mut reading);
+            self.patches.assume(&judge, write, eligible == Eligible::Alternatives, &mut reading);
         reading.unmatched.retain_mut(|item| {
             let Some(destination) = judge.spec.destinations.get(&output.destination) else {
                 return false;
@@ -156,18 +155,6 @@ impl Subject {
             }
             true
         });
-        let is_new = eligible >= Eligible::Caused && index + 1 == self.ledger.writes.len();
-        let owner = reading.effects.last().map(|(work, _)| *work);
-        let own =
-            (is_new && reading.diverted.is_empty()).then(|| turn(&self.judge(), write, owner));
-        if let Some(Turn { receipts, effect, difference }) = own.flatten() {
-            for &(work, receipt) in &receipts {
-                self.ledger.inputs[work].receipts[receipt]
-                    .turns
-                    .insert(effect, difference.is_none());
-            }
-            differing.extend(difference.map(|how| (receipts[0].0, how)));
-        }
         if let Some((effect, problem)) = reading.unattributed.filter(|_| !self.is_uncertain) {
             self.doubt(&self.explain(effect, &output, problem));
         }
@@ -184,7 +171,6 @@ impl Subject {
         for work in reading.diverted {
             let to = output.destination.clone();
             self.ledger.inputs[work].diverted_to.get_or_insert_with(|| to.clone());
-            self.ledger.inputs[work].diverted_at = Some(event);
             self.emit_about(self.in_hand(work, &output.by), event, |of| ProgramEvent::Diverted {
                 of,
                 to,

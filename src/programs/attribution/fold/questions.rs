@@ -7,18 +7,17 @@ use std::{
 };
 
 use retrial_history::{Change, Deviation, EventId, Medium, OutputSetup, Question, Standing};
-use retrial_plan::{Action, Alternative, ContractPlan, Untested};
+use retrial_plan::{Action, ContractPlan, Untested};
 
 use crate::{
     judge::{
         Judge,
-        doubtful::Doubt,
         ids::InputIndex,
         ledger::{Assumption, Origin, Rejection, Write},
+        residue::{Further, rejection_line},
         spec::Destination,
     },
     logs::Logs,
-    propose::{RETRY_FIELDS, looks_like_work},
 };
 
 /// A question, with the event that shows it.
@@ -53,7 +52,7 @@ impl<'q> Questions<'q> {
     }
 
     /// `doubtful` are the writes that no verdict covers.
-    pub fn all(&self, doubtful: &[(&Write, Doubt)]) -> Vec<Asked> {
+    pub fn all(&self, doubtful: &[(&Write, Further)]) -> Vec<Asked> {
         let works = 0..self.judge.ledger.inputs.len();
         let of_inputs =
             works.flat_map(|work| self.of_waivers(work).into_iter().chain(self.of_rejection(work)));
@@ -75,16 +74,16 @@ impl<'q> Questions<'q> {
             .collect()
     }
 
-    fn of_unexpected(&self, writes: &[(&Write, Doubt)]) -> impl Iterator<Item = Asked> {
+    fn of_unexpected(&self, writes: &[(&Write, Further)]) -> impl Iterator<Item = Asked> {
         writes.iter().map(|&(write, doubt)| {
             let (event, mut question) =
-                self.unexpected(write, waiver_line(doubt, &write.output.destination));
+                self.unexpected(write, doubt.waiver_line(&write.output.destination));
             question.what += match doubt {
-                Doubt::Further => "",
-                Doubt::OfBadRecord => ", for a record that is malformed, has an unusual field, or lacks its key or value",
-                Doubt::AfterAlternative => ", after its record was put aside or rejected for good",
-                Doubt::Retry => ", which has more than a copy of its record",
-                Doubt::Reversed => {
+                Further::Unowed => "",
+                Further::OfBadRecord => ", for a record that is malformed, has an unusual field, or lacks its key or value",
+                Further::AfterAlternative => ", after its record was put aside or rejected for good",
+                Further::Retry => ", which has more than a copy of its record",
+                Further::Reversed => {
                     ", after an output of its record and key that usually follows it"
                 }
             };
@@ -141,7 +140,7 @@ impl<'q> Questions<'q> {
             let is_dead_letter = ledger.is_waived(*work) && self.judge.is_dead_letter(write, *work);
             // The proposed waiver is the question if the usual output is missing, and covers further logs and lookups.
             let is_asked = spec.is_asked(*effect)
-                && (self.count(*work, *effect) == 0 || !looks_like_work(&write.output));
+                && (self.count(*work, *effect) == 0 || !spec.is_work(write, &ledger.ids));
             if ledger.is_unspecified(*work) || is_dead_letter || is_asked {
                 return None;
             }
@@ -151,7 +150,7 @@ impl<'q> Questions<'q> {
             let is_incomplete = is_whole && !self.judge.missing(*work, is_certain).is_empty();
             let is_excused = spec.alternatives().any(is_certain);
             if is_excused || (lacking.is_empty() && !is_incomplete) {
-                let is_open = !Doubt::Further.is_waived(self.judge, &write.output.destination);
+                let is_open = !Further::Unowed.is_waived(self.judge, &write.output.destination);
                 return is_open.then(|| self.unexpected(write, answer.clone()));
             }
             let at = if lacking.is_empty() {
@@ -366,35 +365,8 @@ impl<'q> Questions<'q> {
                 "it depends on the record's id",
             )
         });
-        let aborts = spec.required().filter_map(|destination| {
-            let (name, send) = (&destination.name, &destination.unproven_retry.as_ref()?.content);
-            let what = format!(
-                "even without faults, it aborts `{send}` at {name}. That is lost, unless the \
-                 equal record after it is a retry"
-            );
-            self.unless_waived(destination, Untested::Aborted(name), what, "it retries them")
-        });
-        unjudged.chain(gaps).chain(aborts).map(|question| (None, question)).collect()
+        unjudged.chain(gaps).map(|question| (None, question)).collect()
     }
-}
-
-/// Returns the line of a contract that waives a doubt at an output.
-pub(crate) fn waiver_line(doubt: Doubt, output: &str) -> String {
-    let reason = match doubt {
-        Doubt::Further => "they do no harm",
-        Doubt::OfBadRecord => "that is how it handles them",
-        Doubt::AfterAlternative => "they do not depend on the work that failed",
-        Doubt::Reversed => "any will do",
-        Doubt::Retry => RETRY_FIELDS,
-    };
-    Question::waiver(doubt.waiver(output), reason)
-}
-
-/// Returns the line of a contract under which a record owes nothing more once this output is rejected for good.
-pub(crate) fn rejection_line(by: &str) -> String {
-    let reason = "the record's other work depends on this call".into();
-    let name = format!("{}{by}", ContractPlan::REJECTION_BY);
-    super::patches::permit_line(&name, &Alternative { reason, ..Alternative::default() })
 }
 
 /// Returns the question about a destination whose waiver is proposed for this reason.

@@ -6,7 +6,7 @@
 
 use retrial_history::{Change, END, ProgramEvent};
 
-use super::{patches::is_retry_store, subject::Subject};
+use super::subject::Subject;
 use crate::{
     judge::ledger::{Match, Write},
     logs::Logs,
@@ -51,7 +51,7 @@ impl Subject {
         let is_waived_copy = |write: &Write| {
             let (name, content) = (&write.output.destination, &write.output.content);
             let mut works = std::iter::once_with(|| self.ledger.named_in(content)).flatten();
-            is_retry_store(&judge, name)
+            judge.is_retry_store(name)
                 && write.next.is_none()
                 && !matches!(write.output.change, Change::Delete(_))
                 && works.any(|work| is_owed(work) && judge.has_copy(write, work))

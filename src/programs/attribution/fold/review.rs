@@ -3,26 +3,21 @@
 use std::{cell::LazyCell, sync::Arc};
 
 use retrial_history::{Change, Deviation, Medium, ProgramEvent, Question, Uncertainty};
-use retrial_plan::Untested;
 
 use super::subject::{Role, Subject};
 use crate::{
-    fold::questions::{Questions, rejection_line, waiver_line, waiver_question},
+    fold::questions::{Questions, waiver_question},
     judge::{
+        Judge,
+        compare::{Comparer, Finding},
         declared::{Declared, is_removal},
-        doubtful::{Doubt, doubtful},
-        kept,
         ledger::{Origin, Write},
-        lost,
-        shares::Withheld,
-        spec::Destination,
+        residue::{Further, residue},
         times,
-        totals::{Excuse, Finding, Totals},
-        unexpected::Remains,
-        unusual, variables,
+        unexpected::FinalWrites,
+        variables,
     },
     logs::Logs,
-    propose,
 };
 
 /// What a trial should wait for, although no checker does. The last takes longest.
@@ -35,42 +30,34 @@ pub enum Awaited {
 }
 
 impl Subject {
-    /// Returns how the totals of the required destinations, or of the others, differ from the serial run.
-    pub(super) fn findings(&self, logs: &Logs, are_asked: bool) -> Vec<(&Destination, Finding)> {
+    fn final_writes<'w>(&'w self, judge: &'w Judge<'w>, logs: &'w Logs) -> FinalWrites<'w> {
+        FinalWrites { judge, of: &self.name, logs }
+    }
+
+    /// Returns how the required destinations differ from the serial run.
+    pub(super) fn findings(&self, logs: &Logs) -> Vec<Finding> {
         let judge = &self.judge();
-        let destinations = self
-            .spec
-            .destinations
-            .values()
-            .filter(|destination| destination.asked.is_some() == are_asked);
-        let all = destinations.flat_map(|destination| {
-            let totals = Totals::new(judge, &self.name, destination, logs);
-            let findings = totals
-                .compare()
-                .into_iter()
-                .chain(unusual::check(&totals))
-                .chain(lost::unconfirmed_value(&totals))
-                .chain(kept::check(&totals));
-            findings.map(move |finding| (destination, finding))
-        });
-        all.collect()
+        let writes = &self.final_writes(judge, logs);
+        let all =
+            self.spec.required().map(|destination| Comparer { writes, destination, until: None });
+        all.flat_map(|comparer| comparer.compare()).collect()
     }
 
     /// Returns an output whose totals differ, are in question, or have several right values. A difference at the last milestone counts
     /// too, so that it is blamed on its own round.
     pub(super) fn inexact_total(&self, logs: &Logs) -> Option<Arc<str>> {
         let judge = &self.judge();
-        let milestone = self.ledger.milestones.last().copied();
-        let ambiguous = self.spec.of_work().find(|destination| {
-            let totals = Totals::new(judge, &self.name, destination, logs);
-            !totals.has_one_right_value()
-                || (destination.asked.is_none()
-                    && !totals.overwritten(milestone.as_slice(), &[]).is_empty())
+        let (writes, milestone) =
+            (&self.final_writes(judge, logs), self.ledger.milestones.last().copied());
+        let inexact = self.spec.of_work().find(|destination| {
+            let comparer = Comparer { writes, destination, until: None };
+            let differs = || {
+                comparer.compare().iter().any(|finding| finding.deviation.is_some())
+                    || !comparer.at_milestones(milestone.as_slice(), &[]).is_empty()
+            };
+            !comparer.has_one_right_value() || (destination.asked.is_none() && differs())
         });
-        let mut findings = self.findings(logs, false).into_iter();
-        let differing =
-            findings.find_map(|(destination, own)| own.deviation.and(Some(destination)));
-        Some(ambiguous.or(differing)?.name.clone())
+        Some(inexact?.name.clone())
     }
 
     /// Returns what is missing so far, although no checker waits for it.
@@ -91,136 +78,74 @@ impl Subject {
     /// True if more entries are left to remove than the serial run has after the same input, and that would be a question.
     pub(super) fn awaits_removal(&self, logs: &LazyCell<Logs, impl FnOnce() -> Logs>) -> bool {
         let judge = &self.judge();
-        self.spec.transient.iter().any(|(name, transient)| {
-            let left = self.ledger.writes_to(name).filter(|write| self.is_left(write));
-            left.count() > transient.expected(&self.ledger, |work| judge.class(work))
-                && self
-                    .doubtful(&Remains { judge, of: &self.name, logs })
-                    .iter()
-                    .any(|(write, _)| write.output.destination == *name && self.is_left(write))
+        self.spec.removals.keys().any(|name| {
+            let open = (0..self.ledger.inputs.len()).map(|work| {
+                let open = self.spec.open_entries(name, &judge.class(work));
+                if self.ledger.is_waived(work) { open.max(0) } else { open }
+            });
+            let is_left = |write: &Write| write.output.destination == *name && self.is_left(write);
+            // In a join, the input that usually removes an entry adds it if it comes first.
+            self.ledger.writes.iter().filter(|it| is_left(it)).count()
+                > open.sum::<isize>().unsigned_abs()
+                && self.doubtful(&self.final_writes(judge, logs)).iter().any(|it| is_left(it.0))
         })
     }
 
     /// True if a write has left an entry that the serial run removes.
     fn is_left(&self, write: &Write) -> bool {
-        write.next.is_none() && self.spec.may_remove(write, &self.ledger.ids) && self.is_work(write)
-    }
-
-    /// True if a write looks like work. Whatever its name, so is one to a required destination, and a file that must be removed again.
-    fn is_work(&self, write @ Write { output, .. }: &Write) -> bool {
-        propose::looks_like_work(output)
-            || self.spec.requires(output)
-            || (output.medium == Medium::File && self.spec.must_remove(write))
+        write.next.is_none()
+            && self.spec.must_remove(write, &self.ledger.ids)
+            && self.spec.is_work(write, &self.ledger.ids)
     }
 
     /// Returns the writes to ask about. Every program logs its errors, and looks things up again after one. But only a destination
     /// of the serial run is in the contract, where its owner has read what it is taken for.
-    fn doubtful<'r>(&self, remains: &Remains<'r>) -> Vec<(&'r Write, Doubt)> {
-        let mut all = doubtful(remains, |topic| self.reads.contains(topic));
+    fn doubtful<'r>(&self, remains: &FinalWrites<'r>) -> Vec<(&'r Write, Further)> {
+        let mut all = residue(remains, |topic| self.reads.contains(topic));
         all.retain(|(write @ Write { output, .. }, _)| {
             let is_new = self.spec.setup.select(Some(&output.destination)).next().is_none();
-            self.is_work(write) || (is_new && output.medium != Medium::Draft)
+            self.spec.is_work(write, &self.ledger.ids) || (is_new && output.medium != Medium::Draft)
         });
         all
     }
 
-    /// Returns the [findings](Self::findings) of all destinations, and then what their final totals may not show.
-    fn final_findings(&self, logs: &Logs) -> Vec<(&Destination, Finding)> {
-        let judge = &self.judge();
-        let mut findings = self.findings(logs, false);
-        findings.extend(self.findings(logs, true));
-        let totals = |destination| Totals::new(judge, &self.name, destination, logs);
-        let last = |destination: &Destination| {
-            let own = findings.iter().filter(|(own, _)| own.name == destination.name);
-            Vec::from_iter(own.map(|(_, finding)| finding))
-        };
-        let mut hidden = Vec::new();
-        for destination in self.spec.destinations.values() {
-            let overwritten =
-                totals(destination).overwritten(&self.ledger.milestones, &last(destination));
-            let own = overwritten.into_iter().chain(lost::check(&totals(destination)));
-            hidden.extend(own.map(|finding| (destination, finding)));
-        }
-        // Any wrong value would look like such a share.
-        let compared = self.spec.of_work().filter(|destination| {
-            destination.asked.is_some()
-                || last(destination)
-                    .iter()
-                    .all(|own| own.unless.is_some() || own.deviation == Some(Deviation::Excess))
-        });
-        hidden.extend(compared.filter_map(|destination| {
-            Some((destination, Withheld::of(&totals(destination))?.check()?))
-        }));
-        findings.extend(hidden);
-        findings
-    }
-
-    /// Reports the totals that differ, and the questions.
+    /// Reports the outputs that differ, and the questions.
     pub(super) fn conclude(&mut self, logs: &Logs) {
         let judge = &self.judge();
-        let remains = Remains { judge, of: &self.name, logs };
-        let mut questions = Questions::new(judge, &self.name, logs).all(&self.doubtful(&remains));
+        let writes = &self.final_writes(judge, logs);
+        let mut questions = Questions::new(judge, &self.name, logs).all(&self.doubtful(writes));
         let (mut events, mut doubts) = (Vec::new(), Vec::new());
-        let of_words = variables::check(&remains).into_iter().chain(times::check(&remains));
-        for (destination, Finding { deviation, mut what, write, unless }) in
-            self.final_findings(logs).into_iter().chain(of_words)
+        let compared = self.spec.destinations.values().flat_map(|destination| {
+            let comparer = Comparer { writes, destination, until: None };
+            let mut findings = comparer.compare();
+            findings.extend(comparer.at_milestones(&self.ledger.milestones, &findings));
+            findings.into_iter().map(move |finding| (destination, finding))
+        });
+        for (destination, Finding { deviation: about, what, write, answer, .. }) in
+            compared.chain(variables::check(writes)).chain(times::check(writes))
         {
-            let output = destination.name.clone();
-            tracing::debug!(
-                of = &*self.name,
-                output = &*output,
-                ?deviation,
-                what,
-                "differs from the serial run"
-            );
-            match (deviation, &destination.asked, unless) {
-                (None, None, _) => doubts.push(format!("{output}: {what}")),
+            let (of, output) = (self.name.clone(), destination.name.clone());
+            tracing::debug!(%of, %output, ?about, what, "differs from the serial run");
+            let located = format!("{what} at {output}");
+            match (about, &destination.asked, answer) {
+                (None, None, None) => doubts.push(format!("{output}: {what}")),
                 // The other trials of a check compare it.
                 (None, Some(_), _) => {}
                 (Some(how), Some(reason), _) => {
-                    let what = format!("{what} at {output}");
                     questions
-                        .push((None, waiver_question(&self.name, destination, reason, how, &what)));
+                        .push((None, waiver_question(&of, destination, reason, how, &located)));
                 }
                 (Some(how), None, None) => {
                     events.push((write, ProgramEvent::Deviated { output, how, what: what.into() }));
                 }
-                (about, None, Some(excuse)) => {
-                    let of = self.name.clone();
-                    let answer = match excuse {
-                        Excuse::UnusualShares => {
-                            questions.push((None, Question::of_unusual_shares(&of, vec![output])));
-                            continue;
-                        }
-                        Excuse::LostRecord => {
-                            questions.push((write, Question::of_lost_record(&of, output, &what)));
-                            continue;
-                        }
-                        Excuse::Mask(fields) => {
-                            propose::mask_line(&output, &destination.layout.mask, &fields)
-                        }
-                        Excuse::BadRecord => waiver_line(Doubt::OfBadRecord, &output),
-                        Excuse::AfterAlternative => waiver_line(Doubt::AfterAlternative, &output),
-                        Excuse::Compensation => Question::waiver(
-                            Untested::Compensation(&output),
-                            "they are retries, and it compensates nothing",
-                        ),
-                        Excuse::LateWrite => Question::waiver(
-                            Untested::LateWrites(&output),
-                            "they erase no later work",
-                        ),
-                        Excuse::Limit => Question::waiver(
-                            Untested::Growth(&output),
-                            "it has a limit, or is no sum",
-                        ),
-                        Excuse::Rejection(by) => {
-                            what = format!("{by} rejected a record for good, and {what}");
-                            rejection_line(&by)
-                        }
-                    };
-                    let what = format!("{what} at {output}");
-                    questions
-                        .push((write, Question { of, about, outputs: vec![output], what, answer }));
+                (None, None, Some(_)) => {
+                    questions.push((None, Question::of_unusual_shares(&of, vec![output])))
+                }
+                (_, None, Some(answer)) => {
+                    questions.push((
+                        write,
+                        Question { of, about, outputs: vec![output], what: located, answer },
+                    ));
                 }
             }
         }

@@ -38,6 +38,7 @@ pub(super) struct Subject {
     pub machines: Vec<NodeName>,
     pub role: Role,
     pub spec: Arc<Spec>,
+    pub patches: super::Patches,
     pub ledger: Ledger,
     /// The topics that a group reads, including its retry topics.
     pub reads: BTreeSet<Arc<str>>,
@@ -62,7 +63,13 @@ pub(super) enum Role {
 }
 
 impl Subject {
-    pub(super) fn new(plan: &Arc<Plan>, name: &str, role: Role, spec: Arc<Spec>) -> Self {
+    pub(super) fn new(
+        plan: &Arc<Plan>,
+        name: &str,
+        role: Role,
+        spec: Arc<Spec>,
+        patches: super::Patches,
+    ) -> Self {
         let mut ledger = Ledger::default();
         ledger.merge(&spec.setup.contract);
         Subject {
@@ -71,6 +78,7 @@ impl Subject {
             machines: Vec::new(),
             role,
             spec,
+            patches,
             ledger,
             reads: BTreeSet::new(),
             copies: HashMap::default(),

@@ -7,17 +7,17 @@ use std::{
 };
 
 use retrial_history::{Change, Delivery, Deviation, END, EventId, RecordId, Source};
-use retrial_plan::{Irregularity, Plan};
+use retrial_plan::{ContractPlan, Irregularity, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::{
+    Patches,
     review::Awaited,
     subject::{Derived, Role, Subject},
 };
 use crate::{
-    judge::{declared::Declared, ledger::Origin, spec::Spec, totals::Excuse},
+    judge::{declared::Declared, ledger::Origin, spec::Spec},
     logs::{Logs, Sends},
-    propose::PlantedIds,
     recording::{Fact, Observation},
 };
 
@@ -28,33 +28,22 @@ pub struct Attribution {
     topics: HashMap<RecordId, Arc<str>>,
     /// True from a fault until the end of its round.
     has_faults: bool,
-    phase: Phase,
-}
-
-/// Where a trial is. The damage of a fault may occur in a later round, so each counts from the first fault on.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Phase {
-    /// Until the end of the first round with a fault.
-    FirstRound,
-    /// Until the next input or fault.
-    BetweenRounds,
-    LaterRound,
 }
 
 impl Attribution {
-    /// Starts the fold for a plan. `specs` has those of its groups and callers that have serial runs. The others need `planted`.
+    /// Starts the fold for a plan. `specs` has those of its groups and callers that have serial runs. For the others, `ids` returns a contract that lists the ids of their samples.
     pub fn new(
         plan: &Arc<Plan>,
         specs: &BTreeMap<String, Arc<Spec>>,
-        planted: impl FnOnce() -> PlantedIds,
+        ids: impl Fn(&str) -> ContractPlan,
+        patches: Patches,
     ) -> Self {
-        let (mut subjects, planted) = (Vec::new(), LazyCell::new(planted));
+        let mut subjects = Vec::new();
         let subject = |name: &str, role| {
             let own = specs.get(name).filter(|spec| spec.setup.problem.is_none()).cloned();
-            let spec = own.unwrap_or_else(|| {
-                Arc::new(Spec::hand_written(plan, name, || planted.contract(plan, name)))
-            });
-            Subject::new(plan, name, role, spec)
+            let spec =
+                own.unwrap_or_else(|| Arc::new(Spec::hand_written(plan, name, || ids(name))));
+            Subject::new(plan, name, role, spec, patches)
         };
         for (name, group) in plan.groups.iter().filter(|(_, group)| group.is_program()) {
             let topics: BTreeSet<Arc<str>> =
@@ -74,12 +63,7 @@ impl Attribution {
             let machines = plan.programs_at(&input.of).into_iter().map(Into::into).collect();
             subjects.push(Subject { machines, ..subject(name, role) });
         }
-        Attribution {
-            subjects,
-            topics: HashMap::default(),
-            has_faults: false,
-            phase: Phase::FirstRound,
-        }
+        Attribution { subjects, topics: HashMap::default(), has_faults: false }
     }
 
     /// True if the plan has nothing to attribute.
@@ -90,11 +74,6 @@ impl Attribution {
     /// Folds the next event of the history.
     pub fn apply(&mut self, event: &Observation) -> Vec<Derived> {
         self.subjects.iter_mut().for_each(|subject| subject.ledger.beginnings.observe(event));
-        if matches!(event.fact, Fact::Input(_) | Fact::Fault) && self.phase == Phase::BetweenRounds
-        {
-            self.phase = Phase::LaterRound;
-            self.subjects.iter_mut().for_each(|subject| subject.ledger.later_rounds.push(event.id));
-        }
         if matches!(event.fact, Fact::CaughtUp | Fact::RoundEnded) {
             self.subjects.iter_mut().for_each(|subject| subject.ledger.milestones.push(event.id));
         }
@@ -154,9 +133,7 @@ impl Attribution {
                 }
             }
             Fact::RoundEnded => {
-                if std::mem::take(&mut self.has_faults) || self.phase == Phase::LaterRound {
-                    self.phase = Phase::BetweenRounds;
-                }
+                self.has_faults = false;
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.has_bad_record = false);
             }
             Fact::Assigned(partitions) => {
@@ -171,7 +148,7 @@ impl Attribution {
             Fact::Healed => {
                 self.subjects.iter_mut().for_each(|subject| subject.ledger.healed = Some(event.id));
             }
-            Fact::CaughtUp | Fact::ReadBack(_) => {}
+            Fact::CaughtUp | Fact::ReadBack(_) | Fact::Updated(..) => {}
         }
         self.subjects.iter_mut().flat_map(|subject| subject.derived.drain(..)).collect()
     }
@@ -181,11 +158,11 @@ impl Attribution {
     pub fn deviations(&self, sends: &Sends) -> Vec<Deviation> {
         let mut all = Vec::new();
         for (bound, logs) in sends.bounds().iter().enumerate() {
-            let findings = self.subjects.iter().flat_map(|subject| subject.findings(logs, false));
-            // A total below its bound may only be late.
-            let awaited =
-                findings.filter(|(_, own)| matches!(own.unless, None | Some(Excuse::Limit)));
-            let deviations = awaited.filter_map(|(_, finding)| finding.deviation);
+            let findings = self.subjects.iter().flat_map(|subject| subject.findings(logs));
+            let deviations = findings.filter(|it| it.is_awaited).filter_map(|it| match it.answer {
+                Some(_) => Some(Deviation::Shortfall),
+                None => it.deviation,
+            });
             all.extend(deviations.filter(|how| bound == 0 || *how != Deviation::Excess));
         }
         all

@@ -12,7 +12,7 @@ use crate::judge::{
     ids::Slots,
     items::{Item, columns, fields, payload, whole, without_indices},
     ledger::Input,
-    template::{Fields, Known, MASKED, is_null, read_value, words},
+    template::{Fields, MASKED, is_null, read_value, words},
 };
 
 /// How programs write null in a text.
@@ -21,12 +21,7 @@ pub(super) const NULLS: [&str; 6] = ["", "null", "None", "nil", "<nil>", "undefi
 type Columns<'f> = BTreeMap<String, Vec<&'f str>>;
 
 /// True if an item has the [content](Alternative::content) of an alternative. `usual` is the output that it replaces.
-pub(crate) fn has_content(
-    alternative: &Alternative,
-    item: &Item,
-    input: &Input,
-    usual: &Fields,
-) -> bool {
+pub fn has_content(alternative: &Alternative, item: &Item, input: &Input, usual: &Fields) -> bool {
     let repetitions = input.repetitions.iter().map(|(content, slots)| (content, slots));
     repetitions.chain([(&input.content, input.slots())]).any(|(record, slots)| match alternative {
         Alternative { instead_of: None, content, .. } if content.is_empty() => {
@@ -45,9 +40,7 @@ fn matches(
     let (record, mut slots) = (fields(record), slots.clone());
     slots.extend(record.clone());
     let (record, usual, mut rest) = (columns(&record), columns(usual), columns(&item.fields));
-    let is_match = |pattern: &str, value: &str| {
-        read_value(pattern, "", value, Known { input: Some(&slots), previous: None }).is_some()
-    };
+    let is_match = |pattern: &str, value: &str| read_value(pattern, value, Some(&slots)).is_some();
     let has_listed =
         content.iter().filter(|(name, _)| !name.contains('*')).all(|(name, pattern)| {
             let path = pattern.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
@@ -94,7 +87,7 @@ fn below<'n>(name: &'n str, path: &str) -> Option<&'n str> {
 }
 
 /// True if two values are equal, or differ in the zeros that a column adds to a number.
-pub(crate) fn is_copy(copy: &str, original: &str) -> bool {
+pub fn is_copy(copy: &str, original: &str) -> bool {
     fn plain(value: &str) -> &str {
         if value.contains('.') && value.parse::<f64>().is_ok() {
             value.trim_end_matches('0').trim_end_matches('.')
@@ -125,7 +118,7 @@ fn take_copy(item: &mut Columns<'_>, root: &str, record: &Columns<'_>, path: &st
 
 /// True if an item has the leaves of a record's value, below one path or as its columns. A column has a type of its own, and any other
 /// leaf must keep that of the record.
-pub(crate) fn has_subtree(item: &Item, record: &Content) -> bool {
+pub fn has_subtree(item: &Item, record: &Content) -> bool {
     let record = whole(record);
     let (originals, actual) = (columns(&record.fields), columns(&item.fields));
     let parents = actual
@@ -150,7 +143,7 @@ pub(crate) fn has_subtree(item: &Item, record: &Content) -> bool {
 
 /// True if a text has each leaf of a record's value. Unless that is the only one or in a list, it must follow its name. A null may be
 /// left out, but its name must be given no other value. A message beside the brackets of the copy may say anything.
-pub(crate) fn quotes(text: &str, record: &Content) -> bool {
+pub fn quotes(text: &str, record: &Content) -> bool {
     let (nulls, leaves): (Vec<_>, Vec<_>) =
         payload(record).partition(|leaf| is_null(&leaf.value) && *leaf.name != *Field::VALUE);
     let name_of = |leaf: &Field| leaf.name.rsplit('.').next().unwrap_or_default().to_owned();
@@ -201,7 +194,7 @@ fn bracketed(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns where a text has a value that is no part of a longer word or number.
-pub(crate) fn locate(text: &str, value: &str) -> Option<usize> {
+pub fn locate(text: &str, value: &str) -> Option<usize> {
     let continues = |character: char| character.is_alphanumeric() || character == '-';
     text.match_indices(value).map(|(at, _)| at).find(|at| {
         let (before, after) = (&text[..*at], &text[at + value.len()..]);

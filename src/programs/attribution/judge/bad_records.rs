@@ -22,7 +22,7 @@ use crate::judge::{
     items::{Item, payload, without_indices},
     ledger::{Input, Write},
     spec::Destination,
-    template::{Known, differences, has_placeholder, instantiate, is_null, read, read_value},
+    template::{differences, instantiate, is_null, read, read_value},
     variations::Variations,
 };
 
@@ -146,7 +146,7 @@ impl Judge<'_> {
                 let causes = self.caused_by(&similar, destination, work);
                 let is_varied = |item: &Item| {
                     similar.first().is_some_and(|usual| {
-                        self.is_usual_but_varied((destination, &causes), item, [*usual, work])
+                        self.is_usual_but_varied(&causes, item, [*usual, work])
                     })
                 };
                 own.all(|item| {
@@ -188,7 +188,7 @@ impl Judge<'_> {
     /// No serial run shows what the program should compute from that value, so nothing else may differ.
     fn is_usual_but_varied(
         &self,
-        (destination, causes): (&Destination, &[&CausedOutput]),
+        causes: &[&CausedOutput],
         item: &Item,
         [usual, work]: [InputIndex; 2],
     ) -> bool {
@@ -199,13 +199,11 @@ impl Judge<'_> {
             return false;
         }
         let variations = Variations::between(&inputs[usual], &inputs[work]);
-        let sample = self.class(work).sample(self.plan);
         causes.iter().any(|cause| {
+            // A number may be computed from the one that the record lacks, and so be left from the record before.
             let is_outdated = |name: &String| {
-                let place = (sample.clone(), destination.name.clone(), name.clone());
-                let sources = self.spec.sources.get().and_then(|all| all.get(&place));
-                cause.content.get(name).is_some_and(|pattern| !has_placeholder(pattern))
-                    && sources.is_some_and(|paths| variations.include(paths))
+                let constant = cause.content.get(name).filter(|it| it.parse::<f64>().is_ok());
+                constant.is_some_and(|it| variations.lack_number() && !inputs[work].has_value(it))
             };
             let expected = instantiate(&cause.content, inputs[work].slots());
             let different = differences(&item.fields, &expected);
@@ -235,8 +233,7 @@ impl Judge<'_> {
         let sample = self.class(work).sample(self.plan);
         let caused = destination.templates.iter().enumerate().filter(move |(template, cause)| {
             let owes = |other: &InputIndex| {
-                let known =
-                    Known { input: Some(self.ledger.inputs[*other].slots()), previous: None };
+                let known = Some(self.ledger.inputs[*other].slots());
                 self.owed(destination, *other).any(|(_, own)| match &own.fields {
                     // Its id may be too short to show.
                     Some(fields) if !own.is_named => read(&cause.content, fields, known).is_some(),
@@ -276,12 +273,12 @@ impl Judge<'_> {
             Some((usual, works.find(|work| !self.ledger.is_waived(*work))?))
         });
         let wrapped = usual.next().filter(|(usual, work)| self.has_copy(usual, *work));
-        let known = Known { input: Some(input.slots()), previous: None };
+        let known = Some(input.slots());
         let is_of_envelope = |name: &String, value: &str| {
             let mut patterns =
                 destination.templates.iter().filter_map(|cause| cause.content.get(name));
             wrapped.is_some_and(|(_, other)| !self.ledger.inputs[other].has_value(value))
-                && patterns.any(|pattern| read_value(pattern, name, value, known).is_some())
+                && patterns.any(|pattern| read_value(pattern, value, known).is_some())
         };
         item.own_fields().all(|(name, value)| {
             is_null(value)
@@ -309,7 +306,7 @@ fn is_empty_copy(destination: &Destination, item: &Item) -> bool {
 /// True if an item is what the contract gives to this record, with nothing or null in place of its key.
 fn is_usual_without_key(destination: &Destination, item: &Item, input: &Input) -> bool {
     const KEY: &str = "{key}";
-    let known = Known { input: Some(input.slots()), previous: None };
+    let known = Some(input.slots());
     let mut contents = destination.templates.iter().map(|cause| &cause.content);
     contents.any(|content| {
         content.values().any(|pattern| pattern.contains("{value"))

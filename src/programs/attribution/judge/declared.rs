@@ -16,7 +16,7 @@ use crate::judge::{
 
 /// Why an effect cannot be attributed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Problem {
+pub enum Problem {
     NoId,
     NoField,
     SharedId,
@@ -64,7 +64,7 @@ impl Problem {
 
 /// One hand-written entry.
 #[derive(Debug)]
-pub(crate) struct Declared {
+pub struct Declared {
     pub name: Arc<str>,
     /// The normalised name of the field with the id.
     pub id: Option<String>,
@@ -171,7 +171,7 @@ impl Declared {
 }
 
 /// Returns the payload if it is one value or a list of values, which can then only be ids.
-pub(crate) fn only_column(scope: &Content) -> Option<Vec<&Field>> {
+pub fn only_column(scope: &Content) -> Option<Vec<&Field>> {
     let fields: Vec<_> = payload(scope)
         .filter(|field| {
             *field.name != *Field::PLACE && (!field.is_incidental || scope.fields.len() == 1)
@@ -181,11 +181,11 @@ pub(crate) fn only_column(scope: &Content) -> Option<Vec<&Field>> {
     fields.iter().all(|field| without_indices(&field.name) == name).then_some(fields)
 }
 
-pub(crate) fn is_empty_batch(scope: &Content) -> bool {
+pub fn is_empty_batch(scope: &Content) -> bool {
     payload(scope).all(|field| *field.value == *"[]")
 }
 
 /// True if a row has left the result of a declared query.
-pub(crate) fn is_removal(output: &Output) -> bool {
+pub fn is_removal(output: &Output) -> bool {
     output.medium == Medium::View && matches!(output.change, Change::Delete(_) | Change::Lost(_))
 }

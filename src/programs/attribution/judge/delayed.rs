@@ -51,7 +51,8 @@ impl Judge<'_> {
             let open_at = write.output.record.as_ref().and_then(|record| logs.open_at.get(record));
             write.event.max(open_at.copied().unwrap_or_default()) < at
                 && until.is_none_or(|until| until >= at)
-                && (write.copies(logs) > 0 || write.is_lost(logs))
+                && (write.copies(logs) > 0
+                    || write.output.record.as_ref().is_some_and(|it| logs.lost.contains(it)))
         })
     }
 

@@ -9,10 +9,10 @@ use retrial_history::{Content, Field};
 use rustc_hash::FxHashMap as HashMap;
 
 /// The index of an input in its ledger. Redeliveries, resends and copies in retry topics share it.
-pub(crate) type InputIndex = usize;
+pub type InputIndex = usize;
 
 /// The words of an input, by the names that a contract has for them: `value.id`, `value.items.0.sku`, `value.text#3`.
-pub(crate) type Slots = BTreeMap<String, String>;
+pub type Slots = BTreeMap<String, String>;
 
 /// The shortest id with letters and digits. Programs write `v1` or `s3` by themselves.
 const MIN_LENGTH: usize = 4;
@@ -24,7 +24,7 @@ const MAX_LENGTH: usize = 128;
 
 /// The ids of all inputs so far.
 #[derive(Default)]
-pub(crate) struct Ids {
+pub struct Ids {
     /// In lower case. `None` for a word that several inputs have.
     owners: HashMap<String, Option<InputIndex>>,
     /// By their first byte, the lengths of the ids in descending order.
@@ -109,14 +109,14 @@ impl Ids {
 }
 
 /// Splits a text into words: `order-3`, `17`, a UUID.
-pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
+pub fn words(text: &str) -> impl Iterator<Item = &str> {
     let words =
         text.split(|character: char| !(character.is_alphanumeric() || "-_".contains(character)));
     words.map(|word| word.trim_matches(['-', '_'])).filter(|word| !word.is_empty())
 }
 
 /// Returns the words of an input.
-pub(crate) fn slots(content: &Content) -> Slots {
+pub fn slots(content: &Content) -> Slots {
     let mut by_name: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for field in &content.fields {
         let is_plain = |character: char| character.is_alphanumeric() || "._-".contains(character);
@@ -134,12 +134,12 @@ pub(crate) fn slots(content: &Content) -> Slots {
     slots
 }
 
-pub(crate) fn has_digit(text: &str) -> bool {
+pub fn has_digit(text: &str) -> bool {
     text.bytes().any(|byte| byte.is_ascii_digit())
 }
 
 /// True for a word that a program would not write by chance.
-pub(crate) fn is_unmistakable(word: &str) -> bool {
+pub fn is_unmistakable(word: &str) -> bool {
     let is_hex = word.bytes().all(|byte| byte.is_ascii_hexdigit());
     let shortest = if is_hex { MIN_HEX_LENGTH } else { MIN_LENGTH };
     has_digit(word) && (shortest..=MAX_LENGTH).contains(&word.len())
@@ -147,7 +147,7 @@ pub(crate) fn is_unmistakable(word: &str) -> bool {
 
 /// True for a part of an RFC 3339 time, and for any other word that has a [`time`]. A program may read the same time from its
 /// own clock, while it works on another input.
-pub(crate) fn is_time(word: &str) -> bool {
+pub fn is_time(word: &str) -> bool {
     time(word).is_some() || word.strip_suffix('Z').is_some_and(is_number)
 }
 
@@ -157,7 +157,7 @@ fn is_number(text: &str) -> bool {
 
 /// Returns the seconds since 1970 of a word that is a Unix time from 2023 to 2033 in any unit, or a date of ISO 8601. Colons end a
 /// word, so the extended format has at most the hour.
-pub(crate) fn time(word: &str) -> Option<f64> {
+pub fn time(word: &str) -> Option<f64> {
     if let Some(time) = unix_time(word).filter(|_| ("17".."20").contains(&word)) {
         return Some(time);
     }
@@ -181,11 +181,11 @@ fn unix_time(word: &str) -> Option<f64> {
 }
 
 /// In seconds.
-pub(crate) const DAY: i64 = 86_400;
+pub const DAY: i64 = 86_400;
 
 /// A date, a time of day, or both.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Time {
+pub struct Time {
     /// The whole seconds in its own time zone: since 1970 or, without a date, since midnight.
     pub local: f64,
     /// The seconds by which that zone is ahead of UTC.
@@ -195,7 +195,7 @@ pub(crate) struct Time {
 
 /// What tells a time from the same one in another unit, or without one of its parts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct TimeFormat {
+pub struct TimeFormat {
     /// The length of its date or its Unix time; 0 if it has neither.
     date: usize,
     has_time_of_day: bool,
@@ -283,6 +283,6 @@ impl Time {
     }
 }
 
-pub(crate) fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {
+pub fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {
     texts.into_iter().flat_map(words).map(str::to_lowercase).collect()
 }

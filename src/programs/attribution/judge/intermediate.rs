@@ -9,7 +9,7 @@ use crate::judge::{
     ledger::Input,
     serial::Class,
     spec::Destination,
-    template::{Fields, Known, differences, instantiate, read_value},
+    template::{Fields, differences, instantiate, read_value},
 };
 
 impl Destination {
@@ -38,17 +38,14 @@ impl Destination {
     /// records give to a shared entry.
     pub fn is_intermediate(&self, fields: &Fields, input: Option<&Input>) -> bool {
         let shared = self.templates.iter().filter(|_| self.entries.is_some());
-        let known = Known {
-            input: input.filter(|_| self.entries.is_none()).map(Input::slots),
-            previous: None,
-        };
+        let known = input.filter(|_| self.entries.is_none()).map(Input::slots);
         fields.iter().all(|(name, value)| {
             let listed = longest_match(&self.intermediate, name)
                 .into_iter()
                 .flat_map(|(_, patterns)| patterns);
             let mut patterns =
                 listed.chain(shared.clone().filter_map(|cause| cause.content.get(name)));
-            patterns.any(|pattern| read_value(pattern, name, value, known).is_some())
+            patterns.any(|pattern| read_value(pattern, value, known).is_some())
         })
     }
 }

@@ -9,19 +9,19 @@ use retrial_plan::matches_pattern;
 
 use crate::judge::{
     ids::{InputIndex, has_digit, is_unmistakable, words},
-    template::{self, Fields, MASKED},
+    template::{Fields, MASKED},
     texts,
 };
 
 /// The beginning of an entry of a mask that hides the order of a list.
-pub(crate) const ORDER_OF: &str = "order of ";
+pub const ORDER_OF: &str = "order of ";
 
 /// The most elements of one output that become items, each with a copy of the envelope.
 const MAX_ELEMENTS: usize = 20_000;
 
 /// An element of a batch together with its envelope, or else a whole output.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct Item {
+pub struct Item {
     /// The inputs whose ids it has, in order.
     pub named: Vec<InputIndex>,
     pub fields: Fields,
@@ -46,7 +46,7 @@ impl Item {
 
 /// How the outputs of one destination become items.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct Layout {
+pub struct Layout {
     pub mask: Vec<String>,
     /// True if no output is a batch.
     pub is_whole: bool,
@@ -299,7 +299,7 @@ impl Layout {
 }
 
 /// Removes the fields of a mask, and sorts the lists whose order it hides.
-pub(crate) fn apply_mask(mask: &[String], mut fields: Fields) -> Fields {
+pub fn apply_mask(mask: &[String], mut fields: Fields) -> Fields {
     if mask.is_empty() {
         return fields;
     }
@@ -340,7 +340,7 @@ fn sorted(fields: &Fields, path: &str) -> Fields {
 }
 
 /// Returns the values of each path without its indices, in the order of their elements.
-pub(crate) fn columns(fields: &Fields) -> BTreeMap<String, Vec<&str>> {
+pub fn columns(fields: &Fields) -> BTreeMap<String, Vec<&str>> {
     let (mut leaves, mut columns) = (Vec::from_iter(fields), BTreeMap::<_, Vec<_>>::new());
     leaves.sort_by_key(|(name, _)| name.len());
     leaves
@@ -350,7 +350,7 @@ pub(crate) fn columns(fields: &Fields) -> BTreeMap<String, Vec<&str>> {
 }
 
 /// Returns the fields with each list as one value: `[a, b]`.
-pub(crate) fn joined(fields: &Fields) -> Fields {
+pub fn joined(fields: &Fields) -> Fields {
     let leaves = columns(fields).into_iter().map(|(path, values)| match fields.get(&path) {
         Some(value) => (path, value.clone()),
         None => (path, format!("[{}]", values.join(", "))),
@@ -358,28 +358,19 @@ pub(crate) fn joined(fields: &Fields) -> Fields {
     leaves.collect()
 }
 
-/// Returns the elements of a list, or else the words of a text to which a program appends.
-pub(crate) fn elements<'f>(fields: Option<&'f Fields>, name: &str) -> Vec<&'f str> {
-    let Some(value) = fields.and_then(|fields| fields.get(name)) else { return Vec::new() };
-    match value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-        Some(list) => list.split_terminator(',').map(str::trim).collect(),
-        None => template::words(value),
-    }
-}
-
 /// Returns some content as one item.
-pub(crate) fn whole(content: &Content) -> Item {
+pub fn whole(content: &Content) -> Item {
     Layout::whole().items(content, &|_| Vec::new()).swap_remove(0)
 }
 
 /// Returns all leaves of some content.
-pub(crate) fn fields(content: &Content) -> Fields {
+pub fn fields(content: &Content) -> Fields {
     whole(content).fields
 }
 
 /// Returns the inputs that each field lists, in order: in its elements, in its lines, or as nothing but ids. The keys of maps are
 /// the field without a name.
-pub(crate) fn lists(
+pub fn lists(
     content: &Content,
     find: &dyn Fn(&Field) -> Vec<InputIndex>,
 ) -> BTreeMap<String, Vec<InputIndex>> {
@@ -408,7 +399,7 @@ pub(crate) fn lists(
 }
 
 /// True if a mask has the path of a field, or the end of its path.
-pub(crate) fn is_masked(mask: &[String], name: &str) -> bool {
+pub fn is_masked(mask: &[String], name: &str) -> bool {
     mask.iter().any(|pattern| {
         let path = if pattern.contains('[') { name.to_owned() } else { without_indices(name) };
         matches_pattern(&format!("*.{pattern}"), &format!(".{path}"))
@@ -416,12 +407,12 @@ pub(crate) fn is_masked(mask: &[String], name: &str) -> bool {
 }
 
 /// Returns `value.items.sku` for `value.items[2].sku`.
-pub(crate) fn without_indices(name: &str) -> String {
+pub fn without_indices(name: &str) -> String {
     if name.contains('[') { name.split(['[', ']']).step_by(2).collect() } else { name.to_owned() }
 }
 
 /// Returns the fields of a record's value or of a request's body; without one, all fields.
-pub(crate) fn payload(content: &Content) -> impl Iterator<Item = &Field> {
+pub fn payload(content: &Content) -> impl Iterator<Item = &Field> {
     let is_value = |field: &&Field| field.name.starts_with(Field::VALUE);
     let has_value = content.fields.iter().any(|field| is_value(&field));
     content.fields.iter().filter(move |field| !has_value || is_value(field))

@@ -26,14 +26,14 @@ use crate::{
 };
 
 /// The field that marks the removal of an entry which is older than the trial.
-pub(crate) const DELETED: &str = "(deleted)";
+pub const DELETED: &str = "(deleted)";
 
 /// The field that marks an entry with a time to live, where those of the serial run have none.
 const EXPIRES: &str = "(expires)";
 
 /// Identifies an input together with its resent and redelivered copies.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub(crate) enum Origin {
+pub enum Origin {
     /// The producer, caller or input, and its number there.
     Numbered(Arc<str>, u64),
     Placed(TopicPartition, Offset),
@@ -53,7 +53,7 @@ impl Origin {
 }
 
 /// A record, a request or a declared item.
-pub(crate) struct Input {
+pub struct Input {
     pub origin: Origin,
     /// Its first delivery.
     pub event: EventId,
@@ -70,12 +70,10 @@ pub(crate) struct Input {
     pub effects: BTreeMap<usize, Vec<Occurrence>>,
     /// The first destination to which it was diverted.
     pub diverted_to: Option<Arc<str>>,
-    /// The last write that has diverted it.
-    pub diverted_at: Option<EventId>,
 }
 
 /// The period in which an input has had an effect.
-pub(crate) struct Occurrence {
+pub struct Occurrence {
     /// The index of the write that began it.
     pub write: usize,
     /// Its retraction.
@@ -83,7 +81,7 @@ pub(crate) struct Occurrence {
 }
 
 /// The first rejection of an input's output that asks for no retry.
-pub(crate) struct Rejection {
+pub struct Rejection {
     /// The destination.
     pub by: Arc<str>,
     pub event: EventId,
@@ -174,20 +172,18 @@ impl Input {
 }
 
 /// One delivery of a record to a machine.
-pub(crate) struct Receipt {
+pub struct Receipt {
     pub event: EventId,
     pub machine: NodeName,
     pub delivery: Delivery,
     pub effects: BTreeSet<usize>,
-    /// The destinations at which its turn (`fold::turns`) is over, by their first effect, each with whether the value was right.
-    pub turns: BTreeMap<usize, bool>,
     /// False once the machine has restarted, has received it again, or has sent it to a retry topic.
     pub is_open: bool,
 }
 
 /// An effect that a write is for an input.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Match {
+pub struct Match {
     pub work: InputIndex,
     pub effect: usize,
     /// An index into the input's receipts; `None` unless it is a record.
@@ -195,7 +191,7 @@ pub(crate) struct Match {
 }
 
 /// A proposed addition to the contract, without which a write would not be this effect of an input.
-pub(crate) struct Assumption {
+pub struct Assumption {
     pub work: InputIndex,
     pub effect: usize,
     /// What was written.
@@ -204,7 +200,7 @@ pub(crate) struct Assumption {
     pub answer: String,
 }
 
-pub(crate) struct Write {
+pub struct Write {
     pub event: EventId,
     pub at: u64,
     /// See [`Beginnings::of_next_write`].
@@ -241,11 +237,6 @@ impl Write {
     pub fn position(&self, logs: &Logs) -> (EventId, usize) {
         let late = self.output.record.as_ref().and_then(|record| logs.late.get(record));
         late.copied().unwrap_or((self.event, 0))
-    }
-
-    /// True if it is a record that Kafka has acknowledged, and then lost.
-    pub fn is_lost(&self, logs: &Logs) -> bool {
-        self.output.record.as_ref().is_some_and(|record| logs.lost.contains(record))
     }
 
     /// Returns the value to which it sets a field of its entry, unless that is null.
@@ -297,7 +288,7 @@ impl Write {
 }
 
 /// Returns the output under the name of the destination that it mirrors, if the contract says that it does.
-pub(crate) fn unmirrored(output: &Arc<Output>, contract: &ContractPlan) -> Arc<Output> {
+pub fn unmirrored(output: &Arc<Output>, contract: &ContractPlan) -> Arc<Output> {
     match contract.alternative(&output.destination, Occasion::Always) {
         Some(Alternative { instead_of: Some(name), .. }) => {
             Arc::new(Output { destination: name.as_str().into(), ..Output::clone(output) })
@@ -308,7 +299,7 @@ pub(crate) fn unmirrored(output: &Arc<Output>, contract: &ContractPlan) -> Arc<O
 
 /// The earliest virtual times, in nanoseconds, at which a clock can have been read for the inputs of a run.
 #[derive(Default)]
-pub(crate) struct Beginnings {
+pub struct Beginnings {
     pub of_inputs: HashMap<Origin, u64>,
     /// The first event of each input: its send, if the history has that.
     pub events: HashMap<Origin, EventId>,
@@ -357,7 +348,7 @@ impl Beginnings {
 type EntryKey = (Option<NodeName>, Arc<str>, Arc<str>);
 
 #[derive(Default)]
-pub(crate) struct Ledger {
+pub struct Ledger {
     pub inputs: Vec<Input>,
     pub works: HashMap<Origin, InputIndex>,
     pub ids: Ids,
@@ -371,8 +362,6 @@ pub(crate) struct Ledger {
     /// See [`Write::follows_bad_record`].
     pub has_bad_record: bool,
     pub beginnings: Beginnings,
-    /// The first input or fault of each round after the first that had a fault.
-    pub later_rounds: Vec<EventId>,
     /// The events at which all input had been processed, and the trial went on with further input.
     pub milestones: Vec<EventId>,
     /// The end of the load, and of the faults that have lasted until then.
@@ -419,7 +408,6 @@ impl Ledger {
                 receipts: Vec::new(),
                 effects: BTreeMap::new(),
                 diverted_to: None,
-                diverted_at: None,
             });
         }
         work
@@ -479,14 +467,8 @@ impl Ledger {
             machine,
             delivery,
             effects: BTreeSet::new(),
-            turns: BTreeMap::new(),
             is_open: true,
         });
-    }
-
-    /// Returns the index of an event's round. The first has all that precedes the first fault.
-    pub fn round_of(&self, event: EventId) -> usize {
-        self.later_rounds.partition_point(|start| *start <= event)
     }
 
     pub fn on_assigned(&mut self, event: &Observation, partitions: &[TopicPartition]) {
@@ -504,7 +486,7 @@ impl Ledger {
     ///
     /// A paused member may read a record from its socket after its successor, so the assignments order the owners. The receipts do
     /// only for a program that assigns partitions itself.
-    pub fn is_zombie(&self, input: &Input, receipt: &Receipt, at: EventId) -> bool {
+    fn is_zombie(&self, input: &Input, receipt: &Receipt, at: EventId) -> bool {
         let assigned = |own: &Receipt, before: EventId| {
             let all = self.assignments.get(&(own.machine.clone(), own.delivery.partition.clone()));
             *all.into_iter().flatten().rfind(|event| **event < before).unwrap_or(&own.event)
@@ -515,6 +497,20 @@ impl Ledger {
                 && other.event < at
                 && assigned(other, other.event) > assigned(receipt, at)
         })
+    }
+
+    /// True if the writer had lost the last of these records that it had received, by the event at which its write took effect.
+    pub fn is_by_zombie<'i>(
+        &self,
+        write: &Write,
+        inputs: impl Iterator<Item = &'i Input>,
+        at: EventId,
+    ) -> bool {
+        let receipts = inputs.flat_map(|input| input.receipts.iter().map(move |it| (input, it)));
+        let before =
+            receipts.filter(|(_, it)| it.machine == write.output.by && it.event < write.event);
+        let last = before.max_by_key(|(_, receipt)| receipt.event);
+        last.is_some_and(|(input, receipt)| self.is_zombie(input, receipt, at))
     }
 
     pub fn on_restart(&mut self, machine: &NodeName) {
@@ -649,7 +645,7 @@ impl Ledger {
 }
 
 /// Returns the key of a record together with these further fields; `None` if it has no key.
-pub(crate) fn identity(content: &Content, names: &[String]) -> Option<Arc<str>> {
+pub fn identity(content: &Content, names: &[String]) -> Option<Arc<str>> {
     let is_key = |field: &Field| field.name.starts_with(Field::KEY);
     let own = content
         .fields
@@ -662,13 +658,13 @@ pub(crate) fn identity(content: &Content, names: &[String]) -> Option<Arc<str>> 
         .then(|| Vec::from_iter(own.map(|field| &*field.value)).join("\0").into())
 }
 
-pub(crate) fn entry_key(store: &NodeName, output: &Output) -> Option<EntryKey> {
+pub fn entry_key(store: &NodeName, output: &Output) -> Option<EntryKey> {
     let store = output.record.is_none().then(|| store.clone());
     Some((store, output.destination.clone(), output.change.key()?.clone()))
 }
 
 /// Returns `orderid` for `value.orderId` and for `order_id`.
-pub(crate) fn last_name(path: &str) -> String {
+pub fn last_name(path: &str) -> String {
     without_indices(path)
         .rsplit('.')
         .next()

@@ -1,72 +1,38 @@
-//! Decides which owed output a write is. The rule:
+//! Executes a contract: decides which owed output each write is, and what is left.
 //!
-//! 1. An output, or an element of a batch, *belongs* to each record whose id it contains. The contract lists the fields that have
-//!    those. Without an id, it belongs to the one record that caused the same content in the serial run or, for an entry that
-//!    is not from such a run, to the one whose whole value it has.
-//! 2. It *counts* as an output that this record owes if the two are equal, apart from what the contract masks. An entry of a
-//!    store counts only as long as it has that value. A hand-written entry masks all that its pattern leaves open. A running
-//!    total that has redelivered records once more counts twice (`repeats`).
-//! 3. Otherwise it counts as an alternative, if the contract permits that one and a fault was injected in this round.
-//! 4. Nothing else counts. What belongs to no record is compared by its number or its final value (`totals`). What is left
-//!    then is `unexpected`, and never passes.
-//!
-//! A record is complete if it has one of its permitted `outcomes`.
-//!
-//! That is sound because an id is a value of one record alone, so only work on that record can have written it. Each output
-//! counts for at most one owed output of a record, so a loss leaves one with nothing, a repetition gives one two, and an
-//! altered or swapped value is a loss. The judge only reports what does not count. Whether that may be intended is for
-//! `fold::patches` to ask, which is private to the fold.
+//! 1. A write counts as an output that a record owes, or as part of a total, by the comparison that the contract names (`compare`).
+//! 2. Otherwise it counts as an alternative, if the contract permits that one and a fault was injected in this round.
+//! 3. Nothing else counts. What is left is a violation or a question (`unexpected`, `residue`), and never passes.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `ids` | the words of an input, and where its ids occur |
-//! | `items`, `texts` | split a batch into items, each a tree of values |
-//! | `template`, `alternatives`, `intermediate` | compare an item with `causes`, `permit` and `intermediate` of a contract |
+//! | `ids`, `items`, `texts` | find the ids in an output, and split a batch into items |
+//! | `template`, `alternatives`, `intermediate`, `variables`, `times` | compare an item with the content that a contract gives it |
 //! | `declared` | the hand-written entries, and the ids that programs declare |
-//! | `ledger` | the inputs and the writes of one group, caller or input |
-//! | `serial`, `retries` | the same of a serial run, without the aborted sends that it retries |
-//! | `spec` | the expected outputs of each record under a contract |
-//! | `outcomes` | the sets of those, and of alternatives, that complete a record |
-//! | `delayed` | finds the outputs that came only after further input |
-//! | `variables`, `order` | check that a generated id has one value, and the order of one record's outputs |
-//! | `times` | checks that a time has its distance from the clock |
-//! | `kept` | checks that an entry keeps the time or the id that it has got first |
-//! | `totals`, `repeats` | compare the outputs that belong to no single record, and running totals |
-//! | `unusual`, `lost` | what is known of those after unusual records, and after a lost, repeated or reordered record |
-//! | `stale` | tells a final value that lacks work from one that a zombie has set back |
-//! | `transient` | the entries that a program must remove again, such as locks |
-//! | `shares` | finds the work in a total that followed a record's alternative or rejection |
-//! | `unexpected`, `bad_records` | account for the outputs that count for no record, and for those of a malformed one |
-//! | `variations`, `sources` | how an output may follow the fields of an unusual record, and which of those it is computed from |
-//! | `doubtful` | those of them that only their owner can decide |
+//! | `ledger`, `serial` | the inputs and the writes of a trial, and of a serial run |
+//! | `spec`, `outcomes` | what each record owes under a contract, and what else completes it |
+//! | `compare` | the three comparisons |
+//! | `delayed`, `order` | the outputs that came only after further input, or in another order |
+//! | `unexpected`, `bad_records`, `variations`, `residue` | account for the writes that count for no record |
 
 pub mod alternatives;
-pub mod bad_records;
+mod bad_records;
+pub mod compare;
 pub mod declared;
-pub mod delayed;
-pub mod doubtful;
+mod delayed;
 pub mod ids;
-pub mod intermediate;
+mod intermediate;
 pub mod items;
-pub mod kept;
 pub mod ledger;
-pub mod lost;
-pub mod order;
+mod order;
 mod outcomes;
-pub mod repeats;
-pub mod retries;
+pub mod residue;
 pub mod serial;
-pub mod shares;
-mod sources;
 pub mod spec;
-mod stale;
 pub mod template;
-pub mod texts;
+mod texts;
 pub mod times;
-pub mod totals;
-pub mod transient;
 pub mod unexpected;
-pub mod unusual;
 pub mod variables;
 mod variations;
 
@@ -78,17 +44,16 @@ use crate::judge::{
     alternatives::has_content,
     declared::{Declared, Problem, is_empty_batch, is_removal, only_column},
     ids::{InputIndex, Slots},
-    items::{Item, Layout, apply_mask, lists, without_indices},
-    ledger::{Ledger, Origin, Write},
-    repeats::{is_multiple, repeated},
+    items::{Item, Layout, lists, without_indices},
+    ledger::{Input, Ledger, Origin, Write},
     serial::Class,
     spec::{Destination, Expected, Spec},
-    template::{Fields, Known, MASKED, differences},
+    template::{Fields, MASKED},
 };
 
 /// What a write means.
 #[derive(Default)]
-pub(crate) struct Reading {
+pub struct Reading {
     /// The effects that it is, each with its input.
     pub effects: Vec<(InputIndex, usize)>,
     /// Its items that count for no input.
@@ -103,7 +68,7 @@ pub(crate) struct Reading {
 
 /// The entries of a contract for which a write may count.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Eligible {
+pub enum Eligible {
     /// It is another program's write, or the result of a query.
     HandWritten,
     /// Also the outputs that samples cause.
@@ -113,7 +78,7 @@ pub(crate) enum Eligible {
 }
 
 /// Applies the spec of a group or a caller to its ledger.
-pub(crate) struct Judge<'j> {
+pub struct Judge<'j> {
     pub plan: &'j Plan,
     pub spec: &'j Spec,
     pub ledger: &'j Ledger,
@@ -240,139 +205,14 @@ impl Judge<'_> {
         Class::of(&self.ledger.inputs[work], self.plan, &self.spec.setup.contract)
     }
 
-    /// Returns the input of a generated record or request, if it has arrived.
+    pub fn input_of(&self, class: &Class) -> Option<&Input> {
+        Some(&self.ledger.inputs[self.work(class)?])
+    }
+
+    /// Returns the index of a generated record or request, if it has arrived.
     pub fn work(&self, class: &Class) -> Option<InputIndex> {
         let Class::Generated(source, number) = class else { return None };
         self.ledger.works.get(&Origin::Numbered(source.clone(), *number)).copied()
-    }
-
-    /// Returns the inputs that an item belongs to.
-    fn owners(&self, destination: &Destination, item: &Item) -> Vec<InputIndex> {
-        if !item.named.is_empty() {
-            return item.named.clone();
-        }
-        Vec::from_iter(
-            destination
-                .compared(&item.fields)
-                .and_then(|fields| self.work(destination.owner(&fields)?)),
-        )
-    }
-
-    /// Returns the outputs that an input owes at a destination, each with its effect.
-    pub fn owed<'d>(
-        &self,
-        destination: &'d Destination,
-        work: InputIndex,
-    ) -> impl Iterator<Item = (usize, &'d Expected)> + use<'d> {
-        (destination.first_effect..)
-            .zip(destination.owed.get(&self.class(work)).into_iter().flatten())
-    }
-
-    /// True if an item is this output of an input, apart from a further mask.
-    fn is_equal(
-        &self,
-        destination: &Destination,
-        owed: &Expected,
-        item: &Item,
-        work: InputIndex,
-        mask: &[String],
-    ) -> bool {
-        let slots = self.ledger.inputs[work].slots_for(item);
-        if item.named.is_empty() || !owed.is_named {
-            item.named.is_empty()
-                && !owed.is_named
-                && destination.compared(&item.fields) == owed.fields
-        } else if mask.is_empty() {
-            let (content, known) = (
-                &destination.templates[owed.template].content,
-                Known { input: Some(slots), previous: None },
-            );
-            template::read(content, &item.fields, known)
-                .is_some_and(|actual| owed.fields.iter().all(|expected| actual == *expected))
-        } else {
-            let [actual, expected] = [item.fields.clone(), expected(destination, owed, slots)]
-                .map(|fields| apply_mask(mask, fields));
-            differences(&actual, &expected).is_empty()
-        }
-    }
-
-    /// Returns the effects of the outputs of an input that an item equals, apart from a further mask.
-    fn equal(
-        &self,
-        destination: &Destination,
-        item: &Item,
-        work: InputIndex,
-        mask: &[String],
-    ) -> impl Iterator<Item = usize> {
-        let owed = self.owed(destination, work);
-        owed.filter(move |(_, owed)| self.is_equal(destination, owed, item, work, mask))
-            .map(|(effect, _)| effect)
-    }
-
-    /// Returns how often the entry of a write had an effect before it.
-    pub fn held(&self, write: &Write, work: InputIndex, effect: usize) -> usize {
-        let held =
-            write.previous.iter().flat_map(|previous| &self.ledger.writes[*previous].matches);
-        held.filter(|matched| (matched.work, matched.effect) == (work, effect)).count()
-    }
-
-    /// Counts an item as an output that one input owes, if it is one apart from a further mask. Returns the effect.
-    pub fn count_for(
-        &self,
-        write: &Write,
-        item: &Item,
-        work: InputIndex,
-        mask: &[String],
-        reading: &mut Reading,
-    ) -> Option<usize> {
-        let destination = self.spec.destinations.get(&write.output.destination)?;
-        // Equal outputs count in turn. What the entry held before this write is replaced by it.
-        let effect = self.equal(destination, item, work, mask).min_by_key(|effect| {
-            let new = reading.effects.iter().filter(|new| **new == (work, *effect)).count();
-            self.ledger.inputs[work].count(*effect) + new - self.held(write, work, *effect)
-        })?;
-        reading.effects.push((work, effect));
-        Some(effect)
-    }
-
-    /// Counts an item for each input that owes it or, twice, for the one whose work it has again.
-    fn count(&self, destination: &Destination, write: &Write, item: &Item, reading: &mut Reading) {
-        let (before, inputs) = (reading.effects.len(), &self.ledger.inputs);
-        if destination.entries.is_some() {
-            return;
-        }
-        for work in self.owners(destination, item) {
-            if self.count_for(write, item, work, &[], reading).is_none()
-                && let Some((effect, expected)) = self.nearest(destination, item, work)
-                && self.held(write, work, effect) > 0
-                && is_multiple(&item.fields, &expected, inputs[work].receipts.len())
-            {
-                reading.effects.extend([(work, effect); 2]);
-            }
-        }
-        if reading.effects.len() == before
-            && let Some(effect) = repeated(inputs, |work| self.class(work), destination, item)
-        {
-            reading.effects.extend([effect; 2]);
-        }
-    }
-
-    /// Returns the output of an input from which an item with its id differs least, as its effect and its expected fields.
-    pub fn nearest(
-        &self,
-        destination: &Destination,
-        item: &Item,
-        work: InputIndex,
-    ) -> Option<(usize, Fields)> {
-        let input = &self.ledger.inputs[work];
-        let named = self
-            .owed(destination, work)
-            .filter(|(_, owed)| owed.is_named && !item.named.is_empty());
-        let all = named
-            .map(|(effect, owed)| (effect, expected(destination, owed, input.slots_for(item))));
-        all.min_by_key(|(effect, expected)| {
-            (differences(&item.fields, expected).len(), input.count(*effect))
-        })
     }
 
     /// Returns the inputs whose ids an item has, or else the one that its output copies.
@@ -487,7 +327,7 @@ impl Judge<'_> {
 }
 
 /// Returns the fields that an owed output must have for a record with these words.
-pub(crate) fn expected(destination: &Destination, owed: &Expected, slots: &Slots) -> Fields {
+pub fn expected(destination: &Destination, owed: &Expected, slots: &Slots) -> Fields {
     let content = &destination.templates[owed.template].content;
     let Some(fields) = &owed.fields else { return template::instantiate(content, slots) };
     let wildcards =

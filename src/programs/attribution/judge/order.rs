@@ -8,14 +8,14 @@ use crate::judge::{
     Judge,
     ids::InputIndex,
     ledger::{Match, Write},
-    unexpected::Remains,
+    unexpected::FinalWrites,
 };
 
 /// Returns the usual outputs that a delivery has caused after its alternative or its rejection, for a record that has remained incomplete.
 ///
 /// An alternative ends the work on its record, so it permits only what was done until then. An order that is shipped after its
 /// charge went to a dead-letter topic, or was declined, may be neither of its two outcomes.
-pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
+pub fn after_alternative<'r>(remains: &FinalWrites<'r>) -> Vec<&'r Write> {
     let judge @ Judge { spec, ledger, .. } = remains.judge;
     // The inputs that were put aside, each with its latest delivery then.
     let (mut diverted, mut later) = (BTreeMap::new(), Vec::new());
@@ -47,7 +47,7 @@ pub(crate) fn after_alternative<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
 
 /// Returns the records of a topic that were stored only after another output of their input with the same key, although the serial
 /// run sends them first. Its readers may rely on that order. A repetition of both restores it.
-pub(crate) fn reversed<'r>(remains: &Remains<'r>) -> Vec<&'r Write> {
+pub fn reversed<'r>(remains: &FinalWrites<'r>) -> Vec<&'r Write> {
     let (judge, mut all) = (remains.judge, Vec::new());
     for destination in judge.spec.required().filter(|destination| destination.is_topic) {
         // By input and key, and then by their position in the serial run, the first and the last write of each output.

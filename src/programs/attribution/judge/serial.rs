@@ -7,7 +7,7 @@ use std::{
 };
 
 use retrial_env::WallTime;
-use retrial_history::{Change, EventId, Field, Medium, Output, RecordId, Source};
+use retrial_history::{Change, Field, Medium, Output, Source};
 use retrial_plan::{ContractPlan, Plan, Untested};
 
 use crate::{
@@ -15,7 +15,6 @@ use crate::{
         ids::{Ids, InputIndex, has_digit, is_time, is_unmistakable, words},
         items::{Item, Layout},
         ledger::{DELETED, Input, Ledger, Origin, Write, entry_key, unmirrored},
-        retries::{Retried, retries},
         template::Fields,
     },
     recording::{Fact, Recording},
@@ -23,7 +22,7 @@ use crate::{
 
 /// The inputs that owe the same.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum Class {
+pub enum Class {
     /// The record of a simulated producer, or the request, with this number. It is the same in every trial.
     Generated(Arc<str>, u64),
     /// One that is made from this sample beyond the planned number. No serial run has it.
@@ -34,7 +33,7 @@ pub(crate) enum Class {
 }
 
 /// Returns the number of inputs and of samples of a simulated producer or a caller.
-pub(crate) fn sizes(plan: &Plan, source: &str) -> Option<(u64, u64)> {
+pub fn sizes(plan: &Plan, source: &str) -> Option<(u64, u64)> {
     let producer = plan.producers.get(source).filter(|producer| !producer.is_program());
     let producer =
         producer.map(|producer| (producer.records, producer.samples.len().max(1) as u64));
@@ -93,13 +92,9 @@ impl Class {
 }
 
 /// Returns the topic of a [`Class::Other`]. The name of a topic has no space.
-pub(crate) fn topic_of(class: &str) -> &str {
+pub fn topic_of(class: &str) -> &str {
     class.split_once(' ').map_or(class, |(topic, _)| topic)
 }
-
-/// The time within which a write is an immediate consequence of a record. If a timer of an earlier record hits that time, it misses
-/// it in the second run, whose records are 300 ms further apart.
-const PROMPT: Duration = Duration::from_millis(250);
 
 /// The most records of a key whose state is compared only after the last of them.
 const MAX_STORY: usize = 8;
@@ -128,36 +123,37 @@ fn contributors(
 
 /// The inputs and writes of a group or a caller in a trial without faults.
 pub struct SerialRun {
-    pub(crate) ledger: Ledger,
+    pub ledger: Ledger,
     /// The class of each input, and the name of its sample.
-    pub(crate) classes: Vec<Class>,
-    pub(crate) samples: Vec<String>,
+    pub classes: Vec<Class>,
+    pub samples: Vec<String>,
     /// The topics that any consumer in the program subscribes to.
-    pub(crate) reads: BTreeSet<Arc<str>>,
+    pub reads: BTreeSet<Arc<str>>,
     /// The outputs from which it has read.
-    pub(crate) read_back: BTreeSet<Arc<str>>,
+    pub read_back: BTreeSet<Arc<str>>,
+    /// Its updates and deletions, such as `UPDATE orders`, each with whether any has changed something. Those of its start that
+    /// change nothing are left out.
+    pub updates: BTreeMap<Arc<str>, bool>,
     /// The writes whose entries another program has changed afterwards.
     overwritten: Vec<usize>,
     /// The writes to entries that another program has changed before.
     overwriting: Vec<usize>,
     /// The inputs whose work shows in a merged update, together with that of their story.
-    pub(crate) merged: BTreeSet<InputIndex>,
-    /// The records that it has aborted, each with the first event of its transaction.
-    pub(crate) aborted: BTreeMap<RecordId, EventId>,
-    /// Those of them that it seems to have retried. The ledger lacks them.
-    retried: Vec<Retried>,
+    pub merged: BTreeSet<InputIndex>,
+    /// The first record that it has sent to each destination and then aborted. The ledger has no such record.
+    pub aborted: BTreeMap<Arc<str>, Arc<Output>>,
     /// See [`Plan::has_event_time`].
     has_event_time: bool,
     /// When each input was first received, in nanoseconds.
-    received: Vec<u64>,
+    pub received: Vec<u64>,
     /// How long its outputs are awaited.
     awaited: Duration,
     /// The virtual times of the first input, of the last, and of the end, in nanoseconds.
-    pub(crate) times: [u64; 3],
+    pub times: [u64; 3],
 }
 
 /// One output of one input of a serial run.
-pub(crate) struct Observed<'r> {
+pub struct Observed<'r> {
     pub write: &'r Write,
     /// The input whose id it has, or else the one that was being processed.
     pub work: InputIndex,
@@ -180,25 +176,6 @@ impl SerialRun {
 
     /// Reads the run of a group or a caller. It knows no classes and no ids yet.
     pub fn of(recording: &Recording, plan: &Plan, name: &str) -> Self {
-        let whole = SerialRun::without(recording, plan, name, &BTreeSet::new());
-        let aborted = recording.aborted.clone();
-        let retries = retries(&whole.ledger, &aborted, plan.contract.get(name), str::to_owned);
-        let skipped = BTreeSet::from_iter(retries.iter().map(|[send, _]| send.event));
-        let retried = retries.into_iter().filter_map(Retried::new).collect();
-        let run = if skipped.is_empty() {
-            whole
-        } else {
-            SerialRun::without(recording, plan, name, &skipped)
-        };
-        SerialRun { aborted, retried, ..run }
-    }
-
-    fn without(
-        recording: &Recording,
-        plan: &Plan,
-        name: &str,
-        skipped: &BTreeSet<EventId>,
-    ) -> Self {
         let group = recording.groups.get(name);
         let is_own = |machine: &Arc<str>| match group {
             Some(group) => group.members.contains(machine),
@@ -207,7 +184,8 @@ impl SerialRun {
         let (mut ledger, mut inputs, mut overwritten) = (Ledger::default(), Vec::new(), Vec::new());
         let (mut foreign, mut overwriting) = (BTreeSet::new(), Vec::new());
         let (mut received, mut read_back) = (Vec::new(), BTreeSet::new());
-        for event in recording.observations.iter().filter(|event| !skipped.contains(&event.id)) {
+        let (mut aborted, mut updates) = (BTreeMap::new(), BTreeMap::new());
+        for event in &recording.observations {
             ledger.beginnings.observe(event);
             match &event.fact {
                 Fact::Input(input) if is_own(&event.node) => {
@@ -232,6 +210,16 @@ impl SerialRun {
                     inputs.push(event.at);
                     received.resize(ledger.inputs.len(), event.at);
                 }
+                Fact::Output(output)
+                    if output
+                        .record
+                        .as_ref()
+                        .is_some_and(|it| recording.aborted.contains_key(it)) =>
+                {
+                    if is_own(&output.by) && !ledger.inputs.is_empty() {
+                        aborted.entry(output.destination.clone()).or_insert(Arc::clone(output));
+                    }
+                }
                 Fact::Output(output) if output.medium != Medium::View => {
                     let is_of_store =
                         matches!(output.change, Change::Unknown(_)) && plan.has_sink_at(&output.by);
@@ -249,6 +237,11 @@ impl SerialRun {
                 Fact::ReadBack(output) if is_own(&event.node) => {
                     _ = read_back.insert(output.clone())
                 }
+                Fact::Updated(what, has_changed)
+                    if is_own(&event.node) && (*has_changed || !ledger.inputs.is_empty()) =>
+                {
+                    *updates.entry(what.clone()).or_default() |= has_changed;
+                }
                 _ => {}
             }
         }
@@ -256,11 +249,11 @@ impl SerialRun {
         SerialRun {
             samples: Vec::new(),
             read_back,
+            updates,
             overwritten,
             overwriting,
             merged: BTreeSet::new(),
-            aborted: BTreeMap::new(),
-            retried: Vec::new(),
+            aborted,
             has_event_time: plan.has_event_time(),
             received,
             awaited: plan.output_delay() + ContractPlan::TAIL,
@@ -273,7 +266,7 @@ impl SerialRun {
     }
 
     /// Takes the classes and the ids of its inputs from the fields that a contract names.
-    pub(crate) fn identify(&mut self, plan: &Plan, contract: &ContractPlan) {
+    pub fn identify(&mut self, plan: &Plan, contract: &ContractPlan) {
         self.classes =
             self.ledger.inputs.iter().map(|input| Class::of(input, plan, contract)).collect();
         self.samples = self.classes.iter().map(|class| class.sample(plan)).collect();
@@ -289,7 +282,7 @@ impl SerialRun {
 
     /// Applies [`ContractPlan::merged`]. Updates are flushed at a commit, so neither the record in hand nor an intermediate
     /// value means anything. The value after a whole story is the same for any timing, so its last record is the cause.
-    pub(crate) fn merge(&mut self, contract: &ContractPlan) {
+    pub fn merge(&mut self, contract: &ContractPlan) {
         if contract.merged.is_empty() {
             return;
         }
@@ -326,12 +319,12 @@ impl SerialRun {
         }
     }
 
-    pub(crate) fn destinations(&self) -> BTreeSet<&Arc<str>> {
+    pub fn destinations(&self) -> BTreeSet<&Arc<str>> {
         self.ledger.writes.iter().map(|write| &write.output.destination).collect()
     }
 
     /// Returns what its outputs have that no trial compares, each with the reason. A contract must waive that.
-    pub(crate) fn uncompared(
+    pub fn uncompared(
         &self,
         plan: &Plan,
         name: &str,
@@ -350,13 +343,13 @@ impl SerialRun {
     }
 
     /// True unless another program is the last to change one of its entries at a destination.
-    pub(crate) fn writes_last(&self, name: &str) -> bool {
+    pub fn writes_last(&self, name: &str) -> bool {
         let mut overwritten = self.overwritten.iter().map(|index| &self.ledger.writes[*index]);
         overwritten.all(|write| write.next.is_some() || *write.output.destination != *name)
     }
 
     /// True if it is the last to change an entry of a destination that another program has changed.
-    pub(crate) fn overwrites_other(&self, name: &str) -> bool {
+    pub fn overwrites_other(&self, name: &str) -> bool {
         self.overwriting.iter().any(|index| {
             let write = &self.ledger.writes[*index];
             write.next.is_none()
@@ -365,52 +358,8 @@ impl SerialRun {
         })
     }
 
-    /// Returns an aborted send to a destination that the program may have meant in addition to its apparent retry.
-    ///
-    /// One input's history is the same either way. Only equal inputs without an abort show how many sends are meant.
-    pub(crate) fn unproven_retry(&self, name: &str) -> Option<Arc<Output>> {
-        let own = Vec::from_iter(
-            self.retried.iter().filter(|retried| *retried.send.destination == *name),
-        );
-        own.first()?;
-        let (values, mut sends) = (self.shared_values(), vec![Vec::new(); self.samples.len()]);
-        for write in self.ledger.writes_to(name) {
-            write.during.inspect(|work| sends[*work].push(write.partition));
-        }
-        // The numbers of sends and of their partitions.
-        let sends =
-            Vec::from_iter(sends.iter().map(|own| (own.len(), BTreeSet::from_iter(own).len())));
-        let mut usual: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-        for work in (0..sends.len()).filter(|work| own.iter().all(|retried| retried.work != *work))
-        {
-            usual.entry((&self.samples[work], &values[work])).or_default().insert(sends[work]);
-        }
-        let unproven = own.into_iter().find(|&&Retried { work, has_moved, .. }| {
-            has_moved
-                || usual.get(&(&self.samples[work], &values[work])) != Some(&[sends[work]].into())
-        });
-        unproven.map(|retried| Arc::clone(&retried.send))
-    }
-
-    /// Returns the words of each input's value, without times and without the fields in which no two inputs of its sample agree.
-    fn shared_values(&self) -> Vec<Vec<&String>> {
-        let fields = |work: InputIndex| {
-            let slots = self.ledger.inputs[work].slots().iter();
-            let own = slots.filter(|(slot, word)| slot.starts_with(Field::VALUE) && !is_time(word));
-            own.map(move |(slot, word)| ((&self.samples[work], slot), word))
-        };
-        let (works, mut seen) = (0..self.samples.len(), BTreeSet::new());
-        let shared = BTreeMap::from_iter(
-            works.clone().flat_map(fields).filter(|field| !seen.insert(*field)),
-        );
-        let words = |work| {
-            fields(work).filter_map(|(slot, word)| shared.contains_key(&slot).then_some(word))
-        };
-        works.map(|work| words(work).collect()).collect()
-    }
-
     /// Returns the inputs that send equal records to several partitions of a destination, each with those.
-    pub(crate) fn broadcasts(&self, name: &str, plan: &Plan) -> BTreeMap<Class, BTreeSet<i32>> {
+    pub fn broadcasts(&self, name: &str, plan: &Plan) -> BTreeMap<Class, BTreeSet<i32>> {
         let mut equals: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for write in self.ledger.writes_to(name) {
             let Some((work, partition)) = write.during.zip(write.partition) else { continue };
@@ -427,7 +376,7 @@ impl SerialRun {
     }
 
     /// Returns the partition of each key that is sent to a destination; none if one has several.
-    pub(crate) fn partitions(&self, name: &str) -> BTreeMap<Arc<str>, i32> {
+    pub fn partitions(&self, name: &str) -> BTreeMap<Arc<str>, i32> {
         let mut all = BTreeMap::new();
         let mut sends = self.ledger.writes_to(name).filter_map(Write::key_and_partition);
         let is_keyed =
@@ -436,13 +385,13 @@ impl SerialRun {
     }
 
     /// Returns the inputs that a write is for: those that it names, or else the one that was being processed.
-    pub(crate) fn causes(&self, write: &Write) -> BTreeSet<InputIndex> {
+    pub fn causes(&self, write: &Write) -> BTreeSet<InputIndex> {
         let named = self.ledger.named_in(&write.output.content);
         if named.is_empty() { write.during.into_iter().collect() } else { named }
     }
 
     /// If an output is written only during a later record of its owner's story, returns the name of that record's sample.
-    pub(crate) fn prerequisite(&self, output: &Observed<'_>) -> Option<Arc<str>> {
+    pub fn prerequisite(&self, output: &Observed<'_>) -> Option<Arc<str>> {
         let later =
             output.write.during.filter(|later| self.ledger.continues(*later, output.work))?;
         (self.samples[later] != self.samples[output.work])
@@ -450,29 +399,13 @@ impl SerialRun {
     }
 
     /// Returns how long an output has come after its input, if the last inputs of the run lack that time.
-    pub(crate) fn excess_delay(&self, output: &Observed<'_>) -> Option<Duration> {
+    pub fn excess_delay(&self, output: &Observed<'_>) -> Option<Duration> {
         Some(Duration::from_nanos(output.write.at.saturating_sub(self.received[output.work])))
             .filter(|delay| *delay > self.awaited)
     }
 
-    /// True if an earlier part of a story may have caused a write to a destination. The parts share their id, so the record in hand
-    /// owns the write. That is doubtful if it comes after a pause, as from a timer.
-    pub(crate) fn has_late_write(&self, name: &str) -> bool {
-        let own = |work: InputIndex| self.ledger.inputs[work].slots().values();
-        let is_later_part = |work: InputIndex| {
-            let mut ids = own(work).filter(|word| is_unmistakable(word));
-            work > 0 && ids.any(|id| own(work - 1).any(|earlier| earlier == id))
-        };
-        self.ledger.writes_to(name).any(|write| {
-            let delay = |work: InputIndex| write.at.saturating_sub(self.received[work]);
-            let is_late = |work| Duration::from_nanos(delay(work)) > PROMPT && is_later_part(work);
-            write.during.is_some_and(is_late)
-                && self.ledger.named_in(&write.output.content).is_empty()
-        })
-    }
-
     /// Returns why the writes to a destination cannot be compared, if one of them cannot be read.
-    pub(crate) fn unreadable(&self, name: &str) -> Option<String> {
+    pub fn unreadable(&self, name: &str) -> Option<String> {
         let mut writes = self.ledger.writes_to(name).filter(|write| write.during.is_some());
         writes.find_map(|write| match &*write.output {
             Output { change: Change::Unknown(why), .. } => Some(why.to_string()),
@@ -487,7 +420,7 @@ impl SerialRun {
     }
 
     /// True if all outputs about several inputs are batches, unlike the result of a join.
-    pub(crate) fn has_only_batches(&self, name: &str, layout: &Layout) -> bool {
+    pub fn has_only_batches(&self, name: &str, layout: &Layout) -> bool {
         let Ledger { ids, inputs, .. } = &self.ledger;
         let (mut split, mut unsplit) = (layout.clone(), layout.clone());
         (split.singles, unsplit.singles) = (Some(Vec::new()), None);
@@ -503,7 +436,7 @@ impl SerialRun {
 
     /// Returns what its inputs have left at a destination. If the layout is whole, that is the last value of each entry after each
     /// input, and otherwise what still exists at the end.
-    pub(crate) fn observe(&self, name: &str, layout: &Layout) -> Vec<Observed<'_>> {
+    pub fn observe(&self, name: &str, layout: &Layout) -> Vec<Observed<'_>> {
         let by_final_value = layout.is_whole;
         let (ledger, mut all) = (&self.ledger, Vec::new());
         let writes = ledger.writes.iter().filter(|write| *write.output.destination == *name);

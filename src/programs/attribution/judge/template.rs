@@ -3,38 +3,44 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use indexmap::IndexMap;
+use retrial_history::Content;
 use retrial_plan::{longest_match, matches_parts, matches_pattern, shortened};
 
 use crate::judge::ids::{Slots, is_unmistakable};
 
 /// A tree, as the value of each leaf by its path: `value.items[2].sku`.
-pub(crate) type Fields = BTreeMap<String, String>;
+pub type Fields = BTreeMap<String, String>;
 
 /// The placeholder of a masked value.
-pub(crate) const MASKED: &str = "{*}";
+pub const MASKED: &str = "{*}";
 
 /// The `content` of an output in a contract.
-pub(crate) type Template = IndexMap<String, String>;
+pub type Template = IndexMap<String, String>;
 
 /// The placeholder of a value that is taken from the serial run.
-pub(crate) const SERIAL: &str = "{serial}";
+pub const SERIAL: &str = "{serial}";
 
 /// The placeholder of any text, which may be empty.
-pub(crate) const ANY: &str = "{...}";
+pub const ANY: &str = "{...}";
 
 /// Begins the name of a variable whose value several records may have: `{$same:pin}`.
-pub(crate) const NOT_UNIQUE: &str = "same:";
+pub const NOT_UNIQUE: &str = "same:";
 
 /// A longer value would hide the rest of a contract.
-pub(crate) const MAX_VALUE_BYTES: usize = 240;
+pub const MAX_VALUE_BYTES: usize = 240;
 
-/// What the placeholders of a template stand for. One whose value is not known here matches any word, and keeps it.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Known<'k> {
-    /// The words of the record.
-    pub input: Option<&'k Slots>,
-    /// The fields of the entry before that record; empty if it did not exist.
-    pub previous: Option<&'k Fields>,
+/// Begins the placeholder of a number to which each record adds an amount: `{+25}`, `{+value.amount}`, `{+-value.amount}`.
+pub const ADDS: &str = "{+";
+
+/// The words of the record, if it is known. Otherwise a placeholder that names one of its fields matches any word.
+pub type Known<'k> = Option<&'k Slots>;
+
+/// Returns the amount that a pattern names for a record, in millionths; `None` unless it is that of a sum.
+pub fn amount(pattern: &str, record: &Content) -> Option<i64> {
+    let inside = pattern.strip_prefix(ADDS)?.strip_suffix('}')?;
+    let (sign, name) = inside.strip_prefix('-').map_or((1.0, inside), |name| (-1.0, name));
+    let field = record.fields.iter().find(|field| *field.name == *name);
+    Some(increment(0.0, sign * field.map_or(name, |field| &field.value).parse::<f64>().ok()?))
 }
 
 fn is_separator(character: char) -> bool {
@@ -60,12 +66,12 @@ fn is_separator(character: char) -> bool {
 }
 
 /// Splits a value into words, each of which a placeholder may stand for.
-pub(crate) fn words(text: &str) -> Vec<&str> {
+pub fn words(text: &str) -> Vec<&str> {
     text.split(is_separator).filter(|word| !word.is_empty()).collect()
 }
 
 /// Replaces each word, given its position, and keeps what is between them.
-pub(crate) fn map_words(text: &str, mut replace: impl FnMut(usize, &str) -> String) -> String {
+pub fn map_words(text: &str, mut replace: impl FnMut(usize, &str) -> String) -> String {
     let (mut mapped, mut position) = (String::new(), 0);
     for piece in text.split_inclusive(is_separator) {
         let word = piece.trim_end_matches(is_separator);
@@ -79,7 +85,7 @@ pub(crate) fn map_words(text: &str, mut replace: impl FnMut(usize, &str) -> Stri
 }
 
 /// Returns the separators of a text, with `w` for each word. Spaces count as one, since they may pad a number.
-pub(crate) fn skeleton(text: &str) -> String {
+pub fn skeleton(text: &str) -> String {
     let (mut skeleton, mut last) = (String::new(), '\0');
     for character in text.chars() {
         let kind = if is_separator(character) { character } else { 'w' };
@@ -91,36 +97,34 @@ pub(crate) fn skeleton(text: &str) -> String {
     skeleton
 }
 
-pub(crate) fn is_null(value: &str) -> bool {
+pub fn is_null(value: &str) -> bool {
     matches!(words(value)[..], [] | ["null"])
 }
 
 /// Returns the value of a field that is one number.
-pub(crate) fn number(fields: &Fields, name: &str) -> Option<f64> {
+pub fn number(fields: &Fields, name: &str) -> Option<f64> {
     fields.get(name)?.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
 /// Returns the difference of two numbers in millionths, which hides the rounding errors of a sum.
-pub(crate) fn increment(from: f64, to: f64) -> i64 {
+pub fn increment(from: f64, to: f64) -> i64 {
     ((to - from) * 1e6).round() as i64
 }
 
 /// Returns the fields as they are compared, with `{*}` for each masked word; `None` unless they match the template.
-pub(crate) fn read(template: &Template, fields: &Fields, known: Known<'_>) -> Option<Fields> {
+pub fn read(template: &Template, fields: &Fields, known: Known<'_>) -> Option<Fields> {
     if template.keys().any(|name| !name.contains('*') && !fields.contains_key(name)) {
         return None;
     }
     let mut compared = Fields::new();
     for (name, value) in fields {
         match template.get(name) {
-            Some(pattern) => {
-                _ = compared.insert(name.clone(), read_value(pattern, name, value, known)?)
-            }
+            Some(pattern) => _ = compared.insert(name.clone(), read_value(pattern, value, known)?),
             // A generated name is masked together with its value.
             None if longest_match(template, name)?.1 == MASKED => {}
             None => {
                 let pattern = longest_match(template, name)?.1;
-                compared.insert(name.clone(), read_value(pattern, name, value, known)?);
+                compared.insert(name.clone(), read_value(pattern, value, known)?);
             }
         }
     }
@@ -128,12 +132,7 @@ pub(crate) fn read(template: &Template, fields: &Fields, known: Known<'_>) -> Op
 }
 
 /// Like [`read`], for one field.
-pub(crate) fn read_value(
-    pattern: &str,
-    name: &str,
-    value: &str,
-    known: Known<'_>,
-) -> Option<String> {
+pub fn read_value(pattern: &str, value: &str, known: Known<'_>) -> Option<String> {
     match pattern {
         MASKED => return (!is_null(value)).then(|| MASKED.to_owned()),
         _ if pattern == SERIAL || pattern == value => return Some(value.to_owned()),
@@ -141,7 +140,7 @@ pub(crate) fn read_value(
         _ if pattern.contains(ANY) => {
             let parts = pattern
                 .split(ANY)
-                .map(|part| known.input.map_or(part.to_owned(), |input| fill(part, input)));
+                .map(|part| known.map_or(part.to_owned(), |input| fill(part, input)));
             return matches_parts(Vec::from_iter(parts).iter().map(String::as_str), value)
                 .then(|| MASKED.to_owned());
         }
@@ -150,13 +149,13 @@ pub(crate) fn read_value(
     }
     let pairs = words(pattern).into_iter().zip(words(value));
     let compared: Vec<_> = pairs
-        .map(|(expected, actual)| read_word(expected, name, actual, known))
+        .map(|(expected, actual)| read_word(expected, actual, known))
         .collect::<Option<_>>()?;
     Some(map_words(pattern, |at, _| compared[at].clone()))
 }
 
 /// Splits the pattern of a word into the text before its mask, time or variable, that placeholder, and the text after it.
-pub(crate) fn around_mask(pattern: &str) -> Option<[&str; 3]> {
+pub fn around_mask(pattern: &str) -> Option<[&str; 3]> {
     let start = [MASKED, "{$", "{now", "{kept:"].iter().find_map(|mark| pattern.find(mark))?;
     let end = start + pattern[start..].find('}')? + 1;
     Some([&pattern[..start], &pattern[start..end], &pattern[end..]])
@@ -168,16 +167,16 @@ fn with_plain_mask(pattern: &str) -> Option<String> {
 }
 
 /// Returns the name of the variable in a pattern such as `pay_{$id}`, and its value in a word.
-pub(crate) fn bind<'p, 'w>(pattern: &'p str, word: &'w str) -> Option<(&'p str, &'w str)> {
+pub fn bind<'p, 'w>(pattern: &'p str, word: &'w str) -> Option<(&'p str, &'w str)> {
     let [head, placeholder, tail] = around_mask(pattern)?;
     let variable = placeholder.strip_prefix("{$")?.strip_suffix('}')?;
     Some((variable, word.strip_prefix(head)?.strip_suffix(tail)?))
 }
 
-fn read_word(pattern: &str, name: &str, word: &str, known: Known<'_>) -> Option<String> {
+fn read_word(pattern: &str, word: &str, known: Known<'_>) -> Option<String> {
     let inside = |start| pattern.strip_prefix(start)?.strip_suffix('}');
     if let Some(masked) = with_plain_mask(pattern) {
-        let masked = known.input.map_or(masked.clone(), |input| fill(&masked, input));
+        let masked = known.map_or(masked.clone(), |input| fill(&masked, input));
         let is_null = ["", "null"].iter().any(|null| masked.replace(MASKED, null) == word);
         // A placeholder whose value is not known matches any text.
         let head = masked.split('{').take(1);
@@ -190,33 +189,30 @@ fn read_word(pattern: &str, name: &str, word: &str, known: Known<'_>) -> Option<
     }
     let is_match = if pattern == word || pattern == SERIAL {
         true
-    } else if let Some(step) = inside("{+").and_then(|step| step.parse::<f64>().ok()) {
-        known.previous.is_none_or(|previous| {
-            let before = number(previous, name).unwrap_or(0.0);
-            word.parse().is_ok_and(|after| increment(before, after) == increment(0.0, step))
-        })
+    } else if pattern.starts_with(ADDS) {
+        word.parse::<f64>().is_ok()
     } else {
-        known.input.map_or(has_placeholder(pattern), |input| fill(pattern, input) == word)
+        known.map_or(has_placeholder(pattern), |input| fill(pattern, input) == word)
     };
     is_match.then(|| word.to_owned())
 }
 
 /// True if a pattern matches other words than those of the serial run.
-pub(crate) fn has_mask(pattern: &str) -> bool {
+pub fn has_mask(pattern: &str) -> bool {
     [MASKED, ANY, "{any:"].iter().any(|mask| pattern.contains(mask))
 }
 
 /// True if a pattern has the placeholder of a time.
-pub(crate) fn has_clock(pattern: &str) -> bool {
+pub fn has_clock(pattern: &str) -> bool {
     pattern.contains("{now") || pattern.contains("{kept:now")
 }
 
-pub(crate) fn has_placeholder(text: &str) -> bool {
+pub fn has_placeholder(text: &str) -> bool {
     text.split_once('{').is_some_and(|(_, rest)| rest.contains('}'))
 }
 
 /// Replaces the placeholders that name a field of the record.
-pub(crate) fn fill(pattern: &str, input: &Slots) -> String {
+pub fn fill(pattern: &str, input: &Slots) -> String {
     let mut pieces = pattern.split('{');
     let head = pieces.next().unwrap_or_default().to_owned();
     pieces.fold(head, |text, piece| {
@@ -228,7 +224,7 @@ pub(crate) fn fill(pattern: &str, input: &Slots) -> String {
 }
 
 /// Replaces the unmistakable words of a record with their placeholders, so that [`fill`] gives the text again.
-pub(crate) fn generalise(text: &str, input: &Slots) -> String {
+pub fn generalise(text: &str, input: &Slots) -> String {
     let mut copied: Vec<_> = input.iter().filter(|(_, word)| is_unmistakable(word)).collect();
     copied.sort_by_key(|(_, word)| std::cmp::Reverse(word.len()));
     copied
@@ -237,7 +233,7 @@ pub(crate) fn generalise(text: &str, input: &Slots) -> String {
 }
 
 /// Returns the template with the words of a record, and with `{*}` for all its other placeholders.
-pub(crate) fn instantiate(template: &Template, input: &Slots) -> Fields {
+pub fn instantiate(template: &Template, input: &Slots) -> Fields {
     let instantiated = template.iter().map(|(name, pattern)| {
         let value = map_words(&fill(pattern, input), |_, word| {
             with_plain_mask(word)
@@ -250,12 +246,11 @@ pub(crate) fn instantiate(template: &Template, input: &Slots) -> Fields {
 
 /// Returns the names of the fields that differ from what is expected. Both are as [`read`] or [`instantiate`] returns them,
 /// or unmasked.
-pub(crate) fn differences<'f>(actual: &'f Fields, expected: &'f Fields) -> Vec<&'f String> {
+pub fn differences<'f>(actual: &'f Fields, expected: &'f Fields) -> Vec<&'f String> {
     let names: BTreeSet<_> = actual.keys().chain(expected.keys()).collect();
     let differs = |name: &&String| match (actual.get(*name), expected.get(*name)) {
         (Some(actual), Some(expected)) => {
-            read_value(expected, name, actual, Known { input: Some(&Slots::new()), previous: None })
-                .is_none()
+            read_value(expected, actual, Some(&Slots::new())).is_none()
         }
         (Some(_), None) => {
             expected.iter().all(|(key, value)| value != MASKED || !matches_pattern(key, name))
@@ -266,7 +261,7 @@ pub(crate) fn differences<'f>(actual: &'f Fields, expected: &'f Fields) -> Vec<&
 }
 
 /// Describes the first differences: `state is failed instead of paid`.
-pub(crate) fn contrast(actual: &Fields, expected: &Fields) -> String {
+pub fn contrast(actual: &Fields, expected: &Fields) -> String {
     let described = differences(actual, expected).into_iter().take(3).map(|name| {
         let shown = |fields: &Fields| {
             fields
@@ -283,7 +278,7 @@ pub(crate) fn contrast(actual: &Fields, expected: &Fields) -> String {
 }
 
 /// Returns a value, or its checksum if it is long.
-pub(crate) fn abridged(value: &str) -> String {
+pub fn abridged(value: &str) -> String {
     match value.len() {
         ..=MAX_VALUE_BYTES => value.to_owned(),
         _ => format!("{{crc32c:{:08x}}}", crc32c::crc32c(value.as_bytes())),
@@ -291,7 +286,6 @@ pub(crate) fn abridged(value: &str) -> String {
 }
 
 /// Writes the beginning of some fields, for a message.
-pub(crate) fn quoted<'f>(fields: impl IntoIterator<Item = (&'f String, &'f String)>) -> String {
-    retrial_history::Content::of(fields.into_iter().map(|(name, value)| (&**name, &**value)))
-        .to_string()
+pub fn quoted<'f>(fields: impl IntoIterator<Item = (&'f String, &'f String)>) -> String {
+    Content::of(fields.into_iter().map(|(name, value)| (&**name, &**value))).to_string()
 }

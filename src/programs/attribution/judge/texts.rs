@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::judge::{
     ids::{InputIndex, has_digit},
-    template::{Known, has_placeholder, read_value, skeleton, words},
+    template::{has_placeholder, read_value, skeleton, words},
 };
 
 /// The most words of an element before its first id, and of a tail.
@@ -24,7 +24,7 @@ struct Text<'t> {
 
 /// Returns the parts, each with its input; `None` if the text is no batch. Without `patterns`, the elements must differ only in
 /// words with digits.
-pub(crate) fn split(
+pub fn split(
     text: &str,
     patterns: &[&str],
     find: &dyn Fn(&str) -> Vec<InputIndex>,
@@ -34,7 +34,7 @@ pub(crate) fn split(
     let ids = Vec::from_iter(
         named.iter().enumerate().filter_map(|(at, named)| Some((at, *named.first()?))),
     );
-    let is_single = |pattern: &&str| read_value(pattern, "", text.text, Known::default()).is_some();
+    let is_single = |pattern: &&str| read_value(pattern, text.text, None).is_some();
     if named.iter().any(|named| named.iter().any(|work| *work != named[0]))
         || (ids.iter().all(|id| id.1 == ids[0].1)
             && (patterns.is_empty() || patterns.iter().any(is_single)))

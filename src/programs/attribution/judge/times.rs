@@ -6,18 +6,17 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use retrial_env::WallTime;
-use retrial_history::Deviation;
 use retrial_plan::Span;
 
 use crate::judge::{
     Judge,
+    compare::Finding,
     ids::{DAY, Time},
     items::Item,
     ledger::{Ledger, Write},
     spec::Destination,
-    template::{ANY, Known, Template, around_mask, has_clock, read, words},
-    totals::Finding,
-    unexpected::Remains,
+    template::{ANY, Template, around_mask, has_clock, read, words},
+    unexpected::FinalWrites,
 };
 
 /// In seconds. The times of a timer with a short period may all be multiples of a smaller number by chance.
@@ -25,7 +24,7 @@ const MIN_BUCKET: i64 = 10;
 
 /// The placeholder of a time. `{now+30m~1m}` is 30 minutes ahead of the clock, and rounded down to the minute.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Now {
+pub struct Now {
     /// In seconds.
     pub offset: i64,
     /// In seconds. Fractions of one are not compared.
@@ -76,7 +75,7 @@ impl fmt::Display for Now {
 }
 
 /// A word of an output that may be a time.
-pub(crate) struct Reading<'r> {
+pub struct Reading<'r> {
     pub field: &'r String,
     /// Its position in the field.
     pub position: usize,
@@ -145,7 +144,7 @@ impl Reading<'_> {
 
 /// Describes the fields of an intermediate value whose times have the distance of none of the templates. It matches none of those,
 /// as a row does while it is pending.
-pub(crate) fn of_intermediate<'t>(
+pub fn of_intermediate<'t>(
     ledger: &Ledger,
     (start, skew): (WallTime, Duration),
     (write, item): (&Write, &Item),
@@ -164,7 +163,7 @@ pub(crate) fn of_intermediate<'t>(
 }
 
 /// Returns the selected words of an item that matches a template. `start` is the wall time at which the run began.
-pub(crate) fn readings<'r>(
+pub fn readings<'r>(
     ledger: &'r Ledger,
     start: WallTime,
     (write, item): (&'r Write, &'r Item),
@@ -214,7 +213,7 @@ pub(crate) fn readings<'r>(
 
 /// Returns the first write to each destination whose time the clock does not explain. A program may mean to use another
 /// time after a fault, so those are questions.
-pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)> {
+pub fn check<'r>(remains: &FinalWrites<'r>) -> Vec<(&'r Destination, Finding)> {
     let (judge, ledger) = (remains.judge, remains.judge.ledger);
     let destinations = judge.spec.of_work().filter(|own| {
         own.templates.iter().any(|cause| cause.content.values().any(|own| has_clock(own)))
@@ -248,8 +247,7 @@ fn wrong_time(
         }
     };
     let contents = templates.into_iter().map(|index| &destination.templates[index].content);
-    let matching =
-        contents.clone().filter(|content| read(content, &item.fields, Known::default()).is_some());
+    let matching = contents.clone().filter(|content| read(content, &item.fields, None).is_some());
     let wrong = matching.map(|content| {
         let all =
             readings(judge.ledger, WallTime::SIMULATION_START, (write, item), content, has_clock);
@@ -269,8 +267,5 @@ fn wrong_time(
         })
     })?;
     let what = format!("in `{}`, {how}", write.output.content);
-    Some(
-        Finding::new(Some(Deviation::Unexpected), what, Some(write.event))
-            .unless_masked(vec![field]),
-    )
+    Some(Finding::question(what, Some(write.event), destination.mask_line(&[field])))
 }

@@ -6,7 +6,7 @@
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
-use retrial_history::{Deviation, Medium, Standing};
+use retrial_history::{Medium, Standing};
 
 use crate::{
     judge::{
@@ -14,7 +14,6 @@ use crate::{
         ids::InputIndex,
         items::{Item, fields},
         ledger::{DELETED, Write},
-        repeats::repeated,
         serial::Class,
         spec::Destination,
         template::is_null,
@@ -23,7 +22,7 @@ use crate::{
 };
 
 /// What an item is that has the id of a record, and counts for none.
-pub(crate) enum Leftover {
+pub enum Leftover {
     /// The verdicts need nothing further: it is permitted, or nothing is specified for its record.
     Covered,
     /// It has other values in these fields, and its record is lost. They may contain work twice, as a wrong total can.
@@ -38,13 +37,13 @@ pub(crate) enum Leftover {
 }
 
 /// The writes of a group or a caller that have remained.
-pub(crate) struct Remains<'r> {
+pub struct FinalWrites<'r> {
     pub judge: &'r Judge<'r>,
     pub of: &'r str,
     pub logs: &'r Logs,
 }
 
-impl<'r> Remains<'r> {
+impl<'r> FinalWrites<'r> {
     /// Returns the writes that exist, and that no later one has replaced.
     pub fn writes(&self) -> impl Iterator<Item = &'r Write> {
         let writes = &self.judge.ledger.writes;
@@ -109,7 +108,7 @@ impl<'r> Remains<'r> {
                 || difference.as_ref().is_some_and(|fields| {
                     destination.is_intermediate(fields, Some(&ledger.inputs[work]))
                 })
-                || repeated(&ledger.inputs, |work| judge.class(work), destination, item).is_some();
+                || judge.repeated_total(destination, item).is_some();
             if !destination.effects(&class).all(has) {
                 let is_lost = self.is_owed(&class) && !judge.has_other_outcome(work, has);
                 return match difference.filter(|fields| !fields.is_empty()) {
@@ -130,7 +129,7 @@ impl<'r> Remains<'r> {
             }
         };
         let own = self.writes().filter(|write| write.output.destination == destination.name);
-        for write in own.filter(|write| !spec.must_remove(write)) {
+        for write in own.filter(|write| !spec.must_remove(write, &ledger.ids)) {
             for item in &write.unmatched {
                 all.extend(item.named.iter().map(|work| (write, classify(write, item, *work))));
             }
@@ -194,7 +193,8 @@ impl<'r> Remains<'r> {
                 && write.store != write.output.by
                 && write.assumptions.is_empty()
                 && (spec.setup.select(Some(&write.output.destination)).next().is_none()
-                    || (spec.is_unlisted(write, &ledger.ids) && !spec.must_remove(write)))
+                    || (spec.is_unlisted(write, &ledger.ids)
+                        && !spec.must_remove(write, &ledger.ids)))
         });
         self.writes().chain(replaced)
     }
@@ -300,7 +300,8 @@ impl<'r> Remains<'r> {
             let is_new = |item: &Item| match &destination.entries {
                 Some(_) if item.is_expected && write.previous.is_some() => false,
                 Some(entries) => {
-                    let mut values = entries.iter().flatten().flat_map(|(_, value)| value);
+                    let mut values =
+                        entries.iter().flat_map(|it| &it.versions).flat_map(|it| &it.1);
                     values.all(|value| *value != item.fields)
                 }
                 None => !destination.unnamed.contains_key(&item.fields),
@@ -314,12 +315,13 @@ impl<'r> Remains<'r> {
                 }),
                 false => is_new_removal || is_only_counted,
             };
-            return (is_unaccounted || spec.may_remove(write, &ledger.ids)) && !is_for_bad_record;
+            return (is_unaccounted || spec.must_remove(write, &ledger.ids)) && !is_for_bad_record;
         }
         let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
         // A bad record excuses no lock, unless the usual records of its sample leave one too.
         let is_excused = |work: &InputIndex| {
-            !spec.must_remove(write) || spec.transient[name].is_left_by(&self.judge.class(*work))
+            !spec.must_remove(write, &ledger.ids)
+                || spec.open_entries(name, &self.judge.class(*work)) > 0
         };
         let is_covered = |item: &Item, work: InputIndex| {
             // Where the serial run leaves nothing, neither does a removal or an entry that expires.
@@ -333,7 +335,7 @@ impl<'r> Remains<'r> {
             [] if is_for_bad_record => !bad_records.iter().any(is_excused),
             [] => {
                 standing.is_none()
-                    || spec.must_remove(write)
+                    || spec.must_remove(write, &ledger.ids)
                     || spec.is_unlisted(write, &ledger.ids)
             }
             works => works.iter().any(|work| !is_covered(item, *work)),
@@ -341,9 +343,4 @@ impl<'r> Remains<'r> {
         !matches!(standing, Some(Standing::NotJudged(_)))
             && self.judge.items(write).iter().any(is_unexpected)
     }
-}
-
-/// Returns what an output is that no record owes, given whether it equals one that the program writes without faults.
-pub(crate) fn surplus(is_repetition: bool) -> Deviation {
-    if is_repetition { Deviation::Excess } else { Deviation::Unexpected }
 }

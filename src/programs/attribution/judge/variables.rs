@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_history::{Deviation, EventId};
 
 use crate::judge::{
+    compare::Finding,
     ids::{self, InputIndex, has_digit, is_time},
     items::Item,
     ledger::Write,
     spec::Destination,
-    template::{Known, MASKED, NOT_UNIQUE, Template, bind, read, words},
-    totals::Finding,
-    unexpected::Remains,
+    template::{MASKED, NOT_UNIQUE, Template, bind, read, words},
+    unexpected::FinalWrites,
 };
 
 /// The length from which two generated words are not equal by chance.
@@ -25,7 +25,7 @@ const MIN_DIGITS: usize = 15;
 
 /// What a value of a variable belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Owner {
+pub enum Owner {
     Record(InputIndex),
     /// An entry that several records write, by its number in its destination.
     Entry(usize),
@@ -50,7 +50,7 @@ type Place<'r> = (Option<EventId>, usize, &'r String, usize);
 type Places<'r> = BTreeMap<Place<'r>, Vec<Binding<'r>>>;
 
 /// True if two outputs can have this value only because one refers to the other.
-pub(crate) fn is_random(value: &str) -> bool {
+pub fn is_random(value: &str) -> bool {
     ids::words(value).any(|word| {
         let least = if word.contains(char::is_alphabetic) { MIN_LENGTH } else { MIN_DIGITS };
         !is_time(word) && word.len() >= least
@@ -62,14 +62,15 @@ type Owners<'b, 'r> = BTreeMap<Owner, Vec<&'b Binding<'r>>>;
 
 /// Returns the writes that break those rules. An id may be meant to be unique in one process only, and two sequences may agree
 /// by chance. So most are only questions.
-pub(crate) fn check<'r>(remains: &Remains<'r>) -> Vec<(&'r Destination, Finding)> {
+pub fn check<'r>(remains: &FinalWrites<'r>) -> Vec<(&'r Destination, Finding)> {
     let existing = BTreeSet::from_iter(remains.writes().map(|write| write.event));
     let exists = |binding: &&Binding<'_>| existing.contains(&binding.write.event);
     let mut findings = Vec::new();
     let mut report = |binding: &Binding<'r>, what: String, is_certain: bool| {
-        let finding = Finding::new(Some(Deviation::Unexpected), what, Some(binding.write.event));
-        let mask = Vec::from_iter((!is_certain).then(|| binding.field.clone()));
-        findings.push((binding.destination, finding.unless_masked(mask)));
+        let finding = Finding::violation(Deviation::Unexpected, what, Some(binding.write.event));
+        let answer = binding.destination.mask_line(std::slice::from_ref(binding.field));
+        findings
+            .push((binding.destination, if is_certain { finding } else { finding.unless(answer) }));
     };
     for (variable, owners) in bindings(remains) {
         let mut values = BTreeMap::<&str, Owners<'_, '_>>::new();
@@ -134,7 +135,7 @@ fn unlike_ids<'b, 'r>(values: &BTreeMap<&str, Owners<'b, 'r>>) -> Vec<(&'b Bindi
 fn dangling<'b, 'r>(
     places: &'b Places<'r>,
     exists: impl Fn(&&Binding<'r>) -> bool,
-    remains: &Remains<'_>,
+    remains: &FinalWrites<'_>,
 ) -> Option<&'b Binding<'r>> {
     let first = places.values().next()?.iter();
     let first = Vec::from_iter(first.filter(|own| own.write.copies(remains.logs) > 0));
@@ -159,7 +160,7 @@ fn with_any_numbers(content: &Template) -> Template {
 }
 
 /// Returns the values of each variable, by their owners.
-fn bindings<'r>(remains: &Remains<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Places<'r>>> {
+fn bindings<'r>(remains: &FinalWrites<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Places<'r>>> {
     let (judge, ledger) = (remains.judge, remains.judge.ledger);
     let mut all = BTreeMap::<_, BTreeMap<_, Places<'_>>>::new();
     let has_variable = |pattern: &String| pattern.contains("{$");
@@ -196,7 +197,7 @@ fn bindings<'r>(remains: &Remains<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Plac
                 for write in writes.into_iter().filter(|write| write.copies(remains.logs) > 0) {
                     let Some(item) = items(write).pop() else { continue };
                     for template in 0..destination.templates.len() {
-                        add(Owner::Entry(index), (None, template), write, &item, Known::default());
+                        add(Owner::Entry(index), (None, template), write, &item, None);
                     }
                 }
             }
@@ -207,8 +208,7 @@ fn bindings<'r>(remains: &Remains<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Plac
                 for &work in &item.named {
                     let input = Some(ledger.inputs[work].slots_for(&item));
                     for (_, owed) in judge.owed(destination, work) {
-                        let (place, known) =
-                            ((Some(owed.position), owed.template), Known { input, previous: None });
+                        let (place, known) = ((Some(owed.position), owed.template), input);
                         add(Owner::Record(work), place, write, &item, known);
                     }
                 }

@@ -14,9 +14,12 @@ fn absent<'a>() -> Vec<&'a str> {
     [&NULLS[..], &["0", "0.0", "false"]].concat()
 }
 
+fn is_ordinary(number: &str) -> bool {
+    number.parse::<i32>().is_ok_and(|number| (1..i32::MAX).contains(&number))
+}
+
 /// One field of both records. A value is `None` if it is absent or null.
 struct Pair {
-    path: String,
     /// See [`last_name`].
     name: String,
     usual: Option<String>,
@@ -41,7 +44,6 @@ impl Variations {
         });
         let paths = BTreeSet::from_iter(usual.keys().chain(unusual.keys()));
         let pairs = paths.into_iter().map(|path| Pair {
-            path: path.clone(),
             name: last_name(path),
             usual: usual.get(path).cloned(),
             unusual: unusual.get(path).cloned(),
@@ -49,12 +51,8 @@ impl Variations {
         let (equal, varied): (Vec<_>, Vec<_>) = pairs.partition(|pair| pair.usual == pair.unusual);
         let [usual_key, own_key] = keys;
         let id = varied.iter().find(|pair| pair.usual.is_some() && pair.usual == usual_key);
-        let key = id.map(|id| Pair {
-            path: String::new(),
-            name: String::new(),
-            usual: id.unusual.clone(),
-            unusual: own_key,
-        });
+        let key =
+            id.map(|id| Pair { name: String::new(), usual: id.unusual.clone(), unusual: own_key });
         Variations { varied, equal, key }
     }
 
@@ -68,17 +66,12 @@ impl Variations {
             && self.varied.iter().chain(&self.key).any(|pair| pair.gives(&name, expected, actual))
     }
 
-    /// True if one of these fields has lost its usual value. A zero or `false` that is now absent has not, and neither has a text that
-    /// merely goes on.
-    pub fn include(&self, paths: &BTreeSet<String>) -> bool {
-        let mut own = self.varied.iter().filter(|pair| paths.contains(&pair.path));
-        own.any(|Pair { usual, unusual, .. }| match (usual, unusual) {
-            (Some(usual), None) => !absent().contains(&&**usual),
-            (Some(usual), Some(unusual)) => {
-                unusual.parse::<f64>().is_ok() || !unusual.starts_with(usual)
-            }
-            (None, _) => true,
-        })
+    /// True if a number other than 0 is absent, or is no ordinary number. An id may differ by being another.
+    pub fn lack_number(&self) -> bool {
+        let changed =
+            self.varied.iter().filter(|it| it.unusual.as_ref().is_none_or(|new| !is_ordinary(new)));
+        let mut numbers = changed.filter_map(|pair| pair.usual.as_ref()?.parse().ok());
+        numbers.any(|number: f64| number != 0.0)
     }
 
     /// True if a field of an output still has a value that the record no longer has, as when it is left from the record before.

@@ -1,11 +1,12 @@
 //! Feeds the events of a trial to `retrial_attribution`, and records what follows from them.
 
-use std::sync::Arc;
+use std::{cell::LazyCell, sync::Arc};
 
 use retrial_attribution::{Attribution, Awaited, Derived, Observation, Sends};
 use retrial_env::Lock;
 use retrial_history::{Deviation, Event, EventId, History, Recorder, Watcher};
 use retrial_plan::Plan;
+use retrial_propose::PATCHES;
 
 use super::{corpus::final_logs, planted::planted_ids, serial::Specs};
 
@@ -32,7 +33,8 @@ impl Attributor {
     /// Begins to watch the history; `None` if the plan has nothing to attribute. It must be the first watcher, so that a
     /// step which an output triggers finds the work done.
     pub fn watch(plan: &Arc<Plan>, specs: &Specs, recorder: &Recorder) -> Option<Arc<Self>> {
-        let attribution = Attribution::new(plan, specs, || planted_ids(plan));
+        let planted = LazyCell::new(|| planted_ids(plan));
+        let attribution = Attribution::new(plan, specs, |it| planted.contract(plan, it), PATCHES);
         let attribution = Lock::new(Some(attribution).filter(|it| !it.is_empty())?);
         let this = Arc::new(Attributor {
             attribution,

@@ -5,7 +5,7 @@
 
 use std::{env, fs, path::Path};
 
-use retrial_attribution::{EqualOutputs, Logs, Recording, Rerun};
+use retrial_attribution::{Logs, Recording};
 use retrial_history::History;
 use retrial_model::Model;
 use retrial_plan::{Expectation, Plan};
@@ -43,25 +43,19 @@ fn save(kind: &str, content: impl FnOnce() -> Value) -> Option<String> {
     Some(name)
 }
 
-/// Saves the serial runs and the further runs of the groups and callers with these names.
+/// Saves the serial runs of the groups and callers with these names.
 pub(super) fn save_serial<'t>(
     plan: &Plan,
     names: &[String],
-    runs: impl FnOnce() -> ([&'t Trial; 3], &'t Rerun, [&'t EqualOutputs; 2], [Recording; 2]),
+    runs: impl FnOnce() -> [&'t Trial; 3],
 ) -> Option<String> {
     save("serial", || {
-        let (runs, rerun, [metadata, positions], [varied, repeated]) = runs();
-        let runs = runs.map(|run| recording(&run.history, &run.plan));
+        let runs = runs().map(|run| recording(&run.history, &run.plan));
         json!({
             "plan": plan.with_references(),
             "names": names,
             "planted": planted_ids(plan),
             "runs": runs,
-            "rerun": rerun,
-            "metadata": metadata,
-            "positions": positions,
-            "varied": varied,
-            "repeated": repeated,
         })
     })
 }

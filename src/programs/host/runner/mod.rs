@@ -8,7 +8,6 @@ mod planted;
 mod run;
 mod serial;
 mod snapshot;
-mod vary;
 mod waiting;
 mod watch;
 

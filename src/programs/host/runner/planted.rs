@@ -1,10 +1,10 @@
 //! Renders the records and requests of a plan outside of a trial, to find the ids that their templates plant.
 
 use crate::PlannedRequest;
-use retrial_attribution::PlantedIds;
 use retrial_history::Content;
 use retrial_plan::Plan;
 use retrial_plan::payloads::{Generated, Generator};
+use retrial_propose::PlantedIds;
 use retrial_sinks::{Decoder, SharedSchemas};
 use retrial_types::SortedMap;
 use retrial_wire::Payload;

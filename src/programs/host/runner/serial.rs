@@ -9,27 +9,24 @@ use std::{
     time::Duration,
 };
 
-use retrial_attribution::{
-    EqualOutputs, FurtherRuns, Inconclusive, Recording, Rerun, SerialRun, Spec, propose,
-};
+use retrial_attribution::{SerialRun, Spec};
 use retrial_env::WallTime;
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
 use retrial_plan::payloads::Generator;
 use retrial_plan::{
-    Action, ChaosFault, ConfigMap, ContractPlan, End, Irregularity, NodeRef, Plan, ProducerPlan,
-    RunPlan, SeekTo, ServicePlan, Span, SpanRange, Start, Step, Trigger, Victim,
+    Action, ConfigMap, ContractPlan, Plan, ProducerPlan, RunPlan, ServicePlan, Span, SpanRange,
+    Start, Trigger,
 };
 use retrial_processes::StartCaches;
+use retrial_propose::{Inconclusive, propose};
 use retrial_schemas::Schemas;
-use retrial_types::TopicPartition;
 use retrial_verdicts::{Trial, TrialEnd};
 
 use super::{
     corpus::{self, recording},
     memo::Memo,
     planted::planted_ids,
-    vary,
 };
 use retrial_trial::plugin::Schedule;
 
@@ -85,68 +82,7 @@ pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
         return Learnt::default();
     }
     let key = (serial_plan(plan), groups);
-    let learnt = LEARNT.get(&key, || learn(&key.0, &key.1, run));
-    let is_unusual =
-        |step: &Step| matches!(step.action, Action::Send { with: Some(Irregularity::Unusual), .. });
-    let has_unusual = plan.steps.iter().any(is_unusual);
-    let varied = LazyCell::new(|| vary_fields(&key.0, &learnt.caches, run));
-    let repeated = LazyCell::new(|| repeat_records(&key.0, &learnt.caches, run));
-    for (name, spec) in &learnt.specs {
-        if has_unusual {
-            spec.learn_sources(&key.0, || SerialRun::of(&varied, &key.0, name));
-        }
-        if plan.groups.get(name).is_some_and(|group| has_unusual || group.members.len() > 1) {
-            spec.learn_repetitions(&key.0, || SerialRun::of(&repeated, &key.0, name));
-        }
-    }
-    learnt
-}
-
-/// Makes the run for [`Spec::learn_repetitions`].
-fn repeat_records(plan: &Plan, caches: &StartCaches, run: Runner) -> Recording {
-    let mut schedule = usual_schedule(plan);
-    schedule.order.retain(|(_, number)| *number < TRAINING_RECORDS);
-    let mut schemas = Schemas::new(plan).expect("the plan's schemas are checked");
-    let mut last_of_key = BTreeMap::new();
-    for record @ (name, number) in schedule.order.clone().iter().rev() {
-        let generator = Generator::new(name, &plan.producers[name], &mut schemas)
-            .expect("the plan's producers are checked");
-        let key = generator.generate(*number, LATER.0).ok().and_then(|record| record.key);
-        schedule.order.push(record.clone());
-        schedule.order.extend(last_of_key.get(&key).cloned());
-        last_of_key.entry(key).or_insert_with(|| record.clone());
-    }
-    let mut plan = with_one_member(plan, false, &schedule);
-    // A program that rejects an old record would do so again after each restart.
-    plan.groups.values_mut().for_each(|group| group.app.restart_after = None);
-    observe(&run(&Arc::new(plan), 1, schedule, None, caches.clone()))
-}
-
-/// Returns the schedule of a first serial run, at the pace of the saved contracts.
-fn usual_schedule(plan: &Plan) -> Schedule {
-    let is_slow = plan.contract.values().any(|contract| contract.slow);
-    schedule(plan, false, PACES[usize::from(is_slow)])
-}
-
-/// Makes the run for [`Spec::learn_sources`].
-fn vary_fields(plan: &Plan, caches: &StartCaches, run: Runner) -> Recording {
-    let mut schemas = Schemas::new(plan).expect("the plan's schemas are checked");
-    let samples = |producer: &ProducerPlan| producer.samples.len().max(1) as u64;
-    let simulated = plan.producers.iter().filter(|(_, producer)| !producer.is_program());
-    let counts = simulated.flat_map(|(name, producer)| {
-        let generator =
-            Generator::new(name, producer, &mut schemas).expect("the plan's producers are checked");
-        (0..samples(producer))
-            .map(move |number| generator.varied_values(number, LATER.0).len() as u64)
-    });
-    // The parts of a story have the same numbers.
-    let (passes, mut plan) = (counts.max().unwrap_or(0) + 2, plan.clone());
-    for producer in plan.producers.values_mut().filter(|producer| !producer.is_program()) {
-        producer.records = MAX_RECORDS.min(passes * samples(producer));
-    }
-    let schedule = Schedule { is_varied: true, ..usual_schedule(&plan) };
-    let plan = Arc::new(with_one_member(&plan, false, &schedule));
-    observe(&run(&plan, 1, schedule, None, caches.clone()))
+    LEARNT.get(&key, || learn(&key.0, &key.1, run))
 }
 
 /// Returns the plan without all that a serial run does not depend on.
@@ -239,17 +175,6 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
         };
         let second = LazyCell::new(|| trial(plan, true, (silence.mul_f64(1.3), tail), &caches));
         let backlog = LazyCell::new(|| trial(plan, false, (Duration::ZERO, tail), &caches));
-        let again = |varied: Plan| {
-            let schedule = schedule(plan, true, (silence.mul_f64(1.3), tail));
-            run(&Arc::new(varied), 2, schedule, Some(LATER), caches.clone())
-        };
-        let rerun = LazyCell::new(|| repeat(&second, again));
-        let metadata = LazyCell::new(|| reword(&second, again));
-        let positions = LazyCell::new(|| {
-            skip_records(plan, &second, |plan, schedule| {
-                run(&Arc::new(plan), 2, schedule, Some(LATER), caches.clone())
-            })
-        });
         let (mut all, mut inconclusive) = (Specs::new(), Vec::new());
         for name in names {
             let read = |trial: &Trial| SerialRun::of(&recording(&trial.history, plan), plan, name);
@@ -261,13 +186,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
                 }
                 (None, None) => {
                     let mut runs = [read(&first), read(&second)];
-                    let further = FurtherRuns {
-                        backlog: &|| read(&backlog),
-                        rerun: &|| &rerun,
-                        metadata: &|| &metadata,
-                        positions: &|| &positions,
-                    };
-                    let mut proposal = propose(plan, name, &planted, &mut runs, &further);
+                    let mut proposal = propose(plan, name, &planted, &mut runs, &|| read(&backlog));
                     inconclusive
                         .extend(proposal.inconclusive.iter().map(|it| (name.clone(), it.clone())));
                     proposal.contract.slow = slow;
@@ -276,14 +195,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
             };
             all.insert(name.clone(), Arc::new(spec));
         }
-        let file = corpus::save_serial(plan, names, || {
-            (
-                [&first, &second, &backlog],
-                &rerun,
-                [&metadata, &positions],
-                [vary_fields, repeat_records].map(|further| further(plan, &caches, run)),
-            )
-        });
+        let file = corpus::save_serial(plan, names, || [&first, &second, &backlog]);
         Learnt { specs: all, caches: caches.clone(), irregular: inconclusive, file }
     };
     let usual = at_pace(is_slow);
@@ -312,14 +224,7 @@ fn schedule(plan: &Plan, is_second: bool, (silence, tail): (Duration, Duration))
         // Each part of the stories is a backlog of its own.
         order.sort_by_cached_key(|(producer, _)| plan.predecessors(producer).count());
     }
-    Schedule {
-        order,
-        delay,
-        delayed: 0,
-        silence,
-        tail: tail + plan.output_delay(),
-        is_varied: false,
-    }
+    Schedule { order, delay, silence, tail: tail + plan.output_delay() }
 }
 
 /// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.
@@ -345,142 +250,6 @@ fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
         producer.start = Start::default();
     }
     plan
-}
-
-/// The time for a checkpoint of each partition to be completed.
-const WRITES_WITHIN: Duration = Duration::from_secs(12);
-
-/// Reads a run whose transactions do not matter.
-fn observe(trial: &Trial) -> Recording {
-    Recording::of(&trial.history, &trial.plan, |_| None)
-}
-
-/// Returns the virtual time by which a run has sent each sample and written all state.
-fn all_written(run: &Recording, plan: &Plan) -> Span {
-    let values = plan.producers.values().map(|own| own.samples.len());
-    let samples = values.chain(plan.callers.values().map(|own| own.samples.len())).sum();
-    Span(run.time_of_state().max(run.time_of_input(samples)) + WRITES_WITHIN)
-}
-
-/// Repeats the beginning of a run with other words in its input.
-fn reword(trial: &Trial, run: impl FnOnce(Plan) -> Trial) -> EqualOutputs {
-    let (original, mut plan) = (observe(trial), Plan::clone(&trial.plan));
-    let end = all_written(&original, &plan);
-    (plan.run.end, plan.run.heal) = (End::At(end), false);
-    match vary::words(&mut plan) {
-        true => EqualOutputs::of_repetition(&original, &observe(&run(plan)), end.0),
-        false => EqualOutputs::default(),
-    }
-}
-
-/// Repeats the beginning of a run with other numbers in its input. The programs that write files are then restarted. It must not be
-/// a run that fills the start caches, since that has another timing.
-fn repeat(trial: &Trial, run: impl FnOnce(Plan) -> Trial) -> Rerun {
-    /// The time for a program to start, to outlast its old session of 45 seconds, and to resume.
-    const RESTORES_WITHIN: Duration = Duration::from_secs(75);
-    let (original, mut plan) = (observe(trial), Plan::clone(&trial.plan));
-    let at = all_written(&original, &plan);
-    let machines = original.machines_with_files();
-    let end = if machines.is_empty() { at } else { Span(at.0 + RESTORES_WITHIN) };
-    (plan.run.end, plan.run.heal) = (End::At(end), false);
-    for (index, machine) in machines.into_iter().enumerate() {
-        let (id, victim) = (format!("restart-{index}"), Victim::Node(NodeRef::Name(machine)));
-        plan.steps.extend(ChaosFault::Crash.steps(
-            id,
-            Trigger::At(at),
-            victim,
-            Span::from_millis(1),
-        ));
-    }
-    vary::numbers(&mut plan);
-    Rerun::of(&original, &observe(&run(plan)), at.0)
-}
-
-/// Makes the two runs of [`EqualOutputs::of_positions`]. The members are paused while most records are sent, and the second run deletes
-/// those before they resume. Then each sample is sent once more, so that the positions agree under any `auto.offset.reset`. Until the
-/// pause both runs are the same to the nanosecond, so a program draws the same random ids. Calls fail for a while after it,
-/// so that what a program keeps about its errors differs too. `serial` shows when the input begins.
-fn skip_records(
-    plan: &Plan,
-    serial: &Trial,
-    run: impl Fn(Plan, Schedule) -> Trial,
-) -> EqualOutputs {
-    /// The time for a pending fetch to end, for the records to be sent, and for them to be processed.
-    const MARGIN: Duration = Duration::from_millis(1_500);
-    const SENT_WITHIN: Duration = Duration::from_secs(7);
-    const PROCESSED_WITHIN: Duration = Duration::from_secs(20);
-    let (mut plan, mut partitions) = (plan.clone(), BTreeSet::new());
-    for producer in plan.producers.values_mut().filter(|producer| !producer.is_program()) {
-        let samples = producer.samples.len().max(1) as u64;
-        producer.records = TRAINING_RECORDS.next_multiple_of(samples) + samples;
-        producer.partition = Some(0);
-        partitions.insert(TopicPartition::new(&*producer.topic, 0));
-    }
-    let input = observe(serial).time_of_input(0);
-    let run = |plan: &Plan, before: SeekTo, tail: Duration| {
-        let mut schedule = schedule(plan, false, (Duration::ZERO, tail));
-        let is_last = |(name, number): &(String, u64)| {
-            let ProducerPlan { records, samples, .. } = &plan.producers[name];
-            number + samples.len().max(1) as u64 >= *records
-        };
-        schedule.order.sort_by_key(is_last);
-        schedule.delay = SENT_WITHIN + MARGIN + PROCESSED_WITHIN;
-        schedule.delayed = schedule.order.partition_point(|record| !is_last(record));
-        let mut plan = with_one_member(plan, true, &schedule);
-        for member in plan.groups.values().flat_map(|group| &group.members) {
-            let (at, victim) = (input.saturating_sub(MARGIN), NodeRef::Name(member.clone()));
-            let (id, at) = (format!("pause-{member}"), Trigger::At(Span(at)));
-            let pause = Span(MARGIN + SENT_WITHIN + MARGIN);
-            plan.steps.extend(ChaosFault::Pause.steps(id, at, Victim::Node(victim), pause));
-        }
-        plan.steps.extend(failing_calls(&plan, input + SENT_WITHIN + MARGIN));
-        plan.steps.extend(partitions.iter().cloned().map(|partition| Step {
-            id: None,
-            trigger: Trigger::At(Span(input + SENT_WITHIN)),
-            action: Action::DeleteRecords { partition, before },
-            rejected: None,
-            clicked: false,
-            say: None,
-        }));
-        observe(&run(plan, schedule))
-    };
-    let mut varied = plan.clone();
-    if !vary::words(&mut varied) {
-        return EqualOutputs::default();
-    }
-    let all = run(&plan, SeekTo::Offset(0), TAIL);
-    EqualOutputs::of_positions(&all, &run(&varied, SeekTo::End, TAIL + WRITES_WITHIN))
-}
-
-/// Returns steps by which each service and each database fails a few calls from this time on. A service then rejects one too.
-fn failing_calls(plan: &Plan, at: Duration) -> Vec<Step> {
-    const LASTS: Duration = Duration::from_secs(2);
-    let fail = |name: &String, after: Duration, status, calls| {
-        let (node, lasts) = (
-            NodeRef::Name(name.clone()),
-            Span(if status == Some(503) { LASTS } else { 5 * LASTS }),
-        );
-        let action =
-            Action::FailCalls { node, lasts, status, calls, to: None, repeats: false, once: false };
-        Step {
-            id: None,
-            trigger: Trigger::At(Span(at + after)),
-            action,
-            rejected: None,
-            clicked: false,
-            say: None,
-        }
-    };
-    let nodes =
-        plan.services.keys().chain(plan.servers.keys()).filter(|name| plan.can_fail_calls(name));
-    let steps = nodes.flat_map(|name| match plan.is_simulated_service(name) {
-        true => {
-            vec![fail(name, Duration::ZERO, Some(503), None), fail(name, LASTS, Some(422), Some(1))]
-        }
-        // Some clients retry three times by themselves.
-        false => vec![fail(name, Duration::ZERO, None, Some(4))],
-    });
-    steps.collect()
 }
 
 /// Returns the records in the order of their planned times. With `is_shuffled`, those of each producer keep only the order

@@ -160,13 +160,6 @@ impl Generator {
         all.filter_map(|(text, how)| Some((encoder.encode(text).ok()?, how))).collect()
     }
 
-    /// Returns the values that have another ordinary value in one field of this record, and fit its schema.
-    pub fn varied_values(&self, number: u64, now: i64) -> Vec<Vec<u8>> {
-        let Some(([text, next], encoder)) = self.with_next(number, now) else { return Vec::new() };
-        let all = unusual::neighbours(&text, &next).into_iter();
-        all.filter_map(|text| encoder.encode(text).ok()).collect()
-    }
-
     /// Returns the texts of the values of a record and of the next one from its sample, and their encoder.
     fn with_next(&self, number: u64, now: i64) -> Option<([String; 2], &Encoder)> {
         let (template, encoder) = self.value.as_ref()?;

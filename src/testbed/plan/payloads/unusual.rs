@@ -52,30 +52,6 @@ pub(super) fn variations(text: &str, next: &str) -> Vec<(String, String)> {
     all.into_iter().filter_map(|(text, how)| Some((text?, how))).collect()
 }
 
-/// Returns the value with other ordinary values, each in one of the fields that [`variations`] changes. A near number is likely to be
-/// accepted, and the others to cross a threshold.
-pub(super) fn neighbours(text: &str, next: &str) -> Vec<String> {
-    let value = serde_json::from_str(text).unwrap_or_default();
-    let all = constants(&value, next).0.into_iter().flat_map(|field| {
-        let others: Vec<Value> = match value.pointer(&field) {
-            Some(Value::Bool(own)) => vec![(!own).into()],
-            Some(Value::String(own)) if own.parse::<f64>().is_ok() => {
-                vec![format!("{own}1").into()]
-            }
-            Some(Value::String(own)) => vec![format!("x{own}").into()],
-            Some(Value::Number(own)) => match (own.as_i64(), own.as_f64().unwrap_or_default()) {
-                (Some(own), _) => {
-                    [own.saturating_add(1), own.saturating_mul(100), 1].map(Value::from).into()
-                }
-                (None, own) => [own + 1.25, own * 100.0, 0.5].map(Value::from).into(),
-            },
-            _ => Vec::new(),
-        };
-        Vec::from_iter(others.into_iter().filter_map(|other| with(&value, &field, Some(other))))
-    });
-    all.collect()
-}
-
 /// Returns the pointers of the fields to vary, and that of the object with the ids.
 fn constants(value: &Value, next: &str) -> (Vec<String>, String) {
     let next: Value = serde_json::from_str(next).unwrap_or_default();

@@ -162,9 +162,7 @@ impl Run {
             let clock = Arc::clone(&self.env.clock);
             while let Some(number) = pacer.begin_turn(&app.name, &*clock).await {
                 let sent = clock.now();
-                let attempt = 1 + u32::from(self.made_at.contains_key(&number));
-                self.made_at.entry(number).or_insert(clock.wall_time());
-                self.send(number, attempt).await?;
+                self.send(number, 1).await?;
                 self.await_outcomes().await?;
                 pacer.end_turn(&app.plan.topic, sent, &*clock).await;
             }
@@ -313,12 +311,6 @@ impl Run {
         let Generated { key, value, headers, timestamp } = generator
             .generate(number, now.0)
             .map_err(|invalid| ClientError::IllegalArgument(invalid.to_string()))?;
-        let is_varied = self.app.pacer.as_ref().is_some_and(|pacer| pacer.schedule.is_varied);
-        let index =
-            (number as usize / plan.samples.len().max(1)).checked_sub(1).filter(|_| is_varied);
-        let value = index
-            .and_then(|index| generator.varied_values(number, now.0).into_iter().nth(index))
-            .or(value);
         let headers = headers.into_iter().map(|(name, value)| header(name, value));
         Ok(ProducerRecord {
             topic: topic.clone(),

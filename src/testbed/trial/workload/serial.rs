@@ -20,19 +20,14 @@ const MAX_SILENCES: u32 = 8;
 
 /// When the records of a serial run are sent.
 pub struct Schedule {
-    /// The producer and the number of each record. One that is listed several times is sent again unchanged.
+    /// The producer and the number of each record.
     pub order: Vec<(String, u64)>,
-    /// How long the programs run without input before the `delayed` record.
+    /// How long the programs run without input before the first record.
     pub delay: Duration,
-    /// An index into `order`.
-    pub delayed: usize,
     /// How long the programs must have written nothing before the next record. With zero, no record waits.
     pub silence: Duration,
     /// How long the trial goes on after the last record, for outputs that wait for a timer.
     pub tail: Duration,
-    /// True if the records of each sample, after its first, have its [varied values](retrial_plan::payloads::Generator::varied_values)
-    /// in turn.
-    pub is_varied: bool,
 }
 
 impl Schedule {
@@ -89,11 +84,8 @@ impl Pacer {
             })
             .await;
         }
-        let head_start = if turn == 0 { HEAD_START } else { Duration::ZERO };
-        let delay =
-            if turn == self.schedule.delayed { self.schedule.delay } else { Duration::ZERO };
-        if !(head_start + delay).is_zero() {
-            clock.sleep_until(clock.now() + head_start + delay).await;
+        if turn == 0 {
+            clock.sleep_until(clock.now() + HEAD_START + self.schedule.delay).await;
         }
         let part = |turn: usize| self.plan.predecessors(&self.schedule.order[turn].0).count();
         if self.schedule.silence.is_zero() && turn > 0 && part(turn) > part(turn - 1) {
