@@ -20,6 +20,8 @@ const MAX_EVENTS_OF_A_KIND: usize = 20_000;
 pub(super) struct Budget {
     total: usize,
     by_kind: BTreeMap<(NodeName, Arc<str>), usize>,
+    /// Whether the last recorded update of a kind has changed anything.
+    updates: BTreeMap<(NodeName, Arc<str>), bool>,
 }
 
 impl Budget {
@@ -66,6 +68,7 @@ impl Exchanges {
             let Some(exchanges) = weak.upgrade() else { return };
             let names = exchanges.dialogue.lock().on_response(bytes);
             exchanges.record(names, |peer, what| ProgramEvent::PeerResponded { peer, what });
+            exchanges.record_updates();
         });
         Some(exchanges)
     }
@@ -79,6 +82,24 @@ impl Exchanges {
     /// See [`Dialogue::is_in_background`].
     pub fn is_in_background(&self) -> bool {
         self.dialogue.lock().is_in_background()
+    }
+
+    fn record_updates(&self) {
+        let Process { machine, start } = &self.by;
+        let updates = self.dialogue.lock().take_updates();
+        for (what, has_changed) in updates {
+            let mut budget = self.budget.lock();
+            let known = budget.updates.get(&(machine.clone(), what.clone()));
+            // Once it has changed something, nothing is left to learn about it.
+            if known != Some(&true)
+                && self.machines.runs(machine, *start)
+                && (has_changed || budget.take(machine, &what))
+            {
+                budget.updates.insert((machine.clone(), what.clone()), has_changed);
+                drop(budget);
+                self.machines.record(machine, None, ProgramEvent::Updated { what, has_changed });
+            }
+        }
     }
 
     fn record(&self, names: Vec<Arc<str>>, event: fn(NodeName, Arc<str>) -> ProgramEvent) {

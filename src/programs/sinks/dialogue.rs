@@ -13,6 +13,12 @@ pub trait Dialogue: Send {
     /// Returns the names of the requests that the server answers with this write.
     fn on_response(&mut self, bytes: &[u8]) -> Vec<Arc<str>>;
 
+    /// Returns the updates and deletions that have been answered since the last call, each with whether it has changed anything.
+    /// Only stores whose outputs are changed rows or documents need this.
+    fn take_updates(&mut self) -> Vec<(Arc<str>, bool)> {
+        Vec::new()
+    }
+
     /// True if a missing response to the last request is no sign of unfinished work, as with a heartbeat.
     fn is_in_background(&self) -> bool {
         false

@@ -14,6 +14,18 @@ pub(super) struct MongoDialogue {
     /// The id and the name of the open command.
     awaited: Option<(u32, Arc<str>)>,
     is_in_background: bool,
+    updates: Vec<(Arc<str>, bool)>,
+}
+
+/// Returns whether the reply to an `update` or a `delete` reports a changed document, unless it reports an error.
+fn has_changed_documents(name: &str, reply: &Message) -> Option<bool> {
+    let count = match name.split(' ').next()? {
+        "update" => "nModified",
+        "delete" => "n",
+        _ => return None,
+    };
+    let count = reply.body.get_i32(count).ok().filter(|_| !reply.has("writeErrors"))?;
+    Some(count > 0 || reply.has("upserted"))
 }
 
 /// Takes the next message if it is whole. The relay closes the connection of an invalid one.
@@ -43,10 +55,20 @@ impl Dialogue for MongoDialogue {
 
     fn on_response(&mut self, bytes: &[u8]) -> Vec<Arc<str>> {
         self.from_server.extend_from_slice(bytes);
-        let replies = std::iter::from_fn(|| take_message(&mut self.from_server));
-        replies
-            .filter_map(|reply| Some(self.awaited.take_if(|it| it.0 == reply.response_to)?.1))
-            .collect()
+        let mut names = Vec::new();
+        while let Some(reply) = take_message(&mut self.from_server) {
+            let Some((_, name)) = self.awaited.take_if(|it| it.0 == reply.response_to) else {
+                continue;
+            };
+            let has_changed = has_changed_documents(&name, &reply);
+            self.updates.extend(has_changed.map(|it| (Arc::clone(&name), it)));
+            names.push(name);
+        }
+        names
+    }
+
+    fn take_updates(&mut self) -> Vec<(Arc<str>, bool)> {
+        std::mem::take(&mut self.updates)
     }
 
     fn is_in_background(&self) -> bool {

@@ -7,7 +7,7 @@ use std::{
 
 use bytes::BytesMut;
 
-use super::packet::{EOF, ERROR, Fields, MAX_FRAME_BYTES, OK, Packet, command};
+use super::packet::{EOF, ERROR, Fields, MAX_FRAME_BYTES, OK, Packet, command, text};
 use crate::dialogue::Dialogue;
 use crate::relational::sql::{Dialect, Sql, Verb};
 
@@ -175,6 +175,12 @@ pub(super) struct MysqlDialogue {
     from_client: BytesMut,
     from_server: BytesMut,
     conversation: Conversation,
+    updates: Vec<(Arc<str>, bool)>,
+}
+
+/// True if an OK packet reports a changed row. A client may ask for the rows that match instead, and then the text has both counts.
+fn has_changed_rows(packet: &Packet) -> bool {
+    packet.fields().count() != Some(0) && !text(&packet.body).contains("Changed: 0 ")
 }
 
 impl Dialogue for MysqlDialogue {
@@ -193,7 +199,19 @@ impl Dialogue for MysqlDialogue {
 
     fn on_response(&mut self, bytes: &[u8]) -> Vec<Arc<str>> {
         self.from_server.extend_from_slice(bytes);
-        let packets = std::iter::from_fn(|| Packet::take(&mut self.from_server));
-        packets.filter_map(|it| Some(self.conversation.on_response(&it)?.name)).collect()
+        let mut names = Vec::new();
+        while let Some(packet) = Packet::take(&mut self.from_server) {
+            let Some(sql) = self.conversation.on_response(&packet) else { continue };
+            // A later packet is the result of another statement of the same query.
+            if sql.is_update() && packet.tag() == Some(OK) && packet.sequence == 1 {
+                self.updates.push((Arc::clone(&sql.name), has_changed_rows(&packet)));
+            }
+            names.push(sql.name);
+        }
+        names
+    }
+
+    fn take_updates(&mut self) -> Vec<(Arc<str>, bool)> {
+        std::mem::take(&mut self.updates)
     }
 }

@@ -1,6 +1,9 @@
 //! Follows a client's session. A request is all messages up to a `Query` or a `Sync`, and `ReadyForQuery` ends its response.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use bytes::BytesMut;
 
@@ -11,7 +14,7 @@ use crate::relational::sql::{Dialect, Sql, Verb};
 /// PostgreSQL closes the connection of a longer message.
 const MAX_MESSAGE_BYTES: usize = 1 << 30;
 
-/// The most prepared statements and portals that are followed in one session.
+/// The most prepared statements, portals and open updates that are followed in one session.
 const MAX_PREPARED: usize = 10_000;
 
 /// Takes the next message if it is whole, or all bytes if it is invalid. Only the first messages of a client have no tag.
@@ -80,6 +83,21 @@ pub(super) struct PostgresDialogue {
     /// The most telling statement of the current request.
     main: Option<Sql>,
     awaited: Awaited,
+    /// The updates without a response, and `None` for the end of each request.
+    open_updates: VecDeque<Option<Arc<str>>>,
+    updates: Vec<(Arc<str>, bool)>,
+}
+
+impl PostgresDialogue {
+    /// Notes the tag of a `CommandComplete`, such as `UPDATE 0`.
+    fn on_complete(&mut self, tag: &[u8]) {
+        let Some((verb, rows)) = tag.split_first_chunk::<7>() else { return };
+        let is_its = |it: &mut Option<Arc<str>>| {
+            it.as_ref().is_some_and(|name| name.as_bytes().starts_with(verb))
+        };
+        let name = self.open_updates.pop_front_if(is_its).flatten();
+        self.updates.extend(name.map(|name| (name, rows != b"0\0")));
+    }
 }
 
 impl Dialogue for PostgresDialogue {
@@ -91,10 +109,16 @@ impl Dialogue for PostgresDialogue {
                 self.has_started = !ENCRYPTION_REQUESTS.contains(&&message[4..]);
                 if self.has_started {
                     self.awaited.push(None);
+                    self.open_updates.push_back(None);
                 }
                 continue;
             }
             let (executed, is_last) = self.statements.on_message(&message);
+            if self.open_updates.len() < MAX_PREPARED {
+                let updates = executed.iter().filter(|it| it.is_update());
+                self.open_updates.extend(updates.map(|it| Some(Arc::clone(&it.name))));
+                self.open_updates.extend(is_last.then_some(None));
+            }
             self.main = self.main.take().into_iter().chain(executed).rev().max_by_key(|it| it.verb);
             if is_last {
                 let name = self.main.take().filter(|it| it.verb != Verb::Setting).map(|it| it.name);
@@ -110,7 +134,22 @@ impl Dialogue for PostgresDialogue {
         if self.has_started {
             self.from_server.extend_from_slice(bytes);
         }
-        let messages = std::iter::from_fn(|| take_message(&mut self.from_server, true));
-        messages.filter(|it| it[0] == b'Z').filter_map(|_| self.awaited.pop()).collect()
+        let mut names = Vec::new();
+        while let Some(message) = take_message(&mut self.from_server, true) {
+            match message[0] {
+                b'C' => self.on_complete(message.get(5..).unwrap_or_default()),
+                b'Z' => {
+                    // The server has skipped what is left of the request.
+                    while self.open_updates.pop_front().flatten().is_some() {}
+                    names.extend(self.awaited.pop());
+                }
+                _ => {}
+            }
+        }
+        names
+    }
+
+    fn take_updates(&mut self) -> Vec<(Arc<str>, bool)> {
+        std::mem::take(&mut self.updates)
     }
 }

@@ -170,6 +170,10 @@ impl Value {
         }
         let requested = requested_ttl(name, arguments);
         match (name, arguments) {
+            // Removing what is not there is still work: a trial has no cache that another service has filled.
+            ("del" | "unlink" | "hdel", _) if !self.exists() => {
+                Some(vec![Value::default().edit(&Item::default(), Action::Remove)])
+            }
             ("del" | "unlink" | "getdel", _) => Some(std::mem::take(self).edit_all(Action::Remove)),
             ("expire" | "pexpire", [_]) => {
                 let granted = requested?;
@@ -273,7 +277,10 @@ impl Value {
     fn remove(&mut self, members: &[Bytes]) -> Vec<Edit> {
         let items = members.iter().map(|it| (vec![it.clone()], 0));
         items
-            .filter_map(|it| self.items.remove(&it).map(|_| self.edit(&it, Action::Remove)))
+            .map(|it| {
+                self.items.remove(&it);
+                self.edit(&it, Action::Remove)
+            })
             .collect()
     }
 }

@@ -45,6 +45,11 @@ impl Sql {
     pub fn writes(&self) -> bool {
         self.verb >= Verb::Bulk
     }
+
+    /// True for an `UPDATE` or a `DELETE`, which may succeed without changing a row.
+    pub fn is_update(&self) -> bool {
+        self.name.starts_with("UPDATE ") || self.name.starts_with("DELETE ")
+    }
 }
 
 /// The rules for quotes and comments.
