@@ -84,7 +84,7 @@ causes! {
     /// key.
     CallDeduplicated => "Derive the idempotency key from the record's own id, so that different records never share one.";
     /// The program's row was committed, and was gone after the database had restarted.
-    LostByDatabase => "Commit durably before the offset: with synchronous_commit in PostgreSQL, synchronous = FULL in SQLite.";
+    LostByDatabase => "Commit durably before the offset: with synchronous_commit in PostgreSQL, innodb_flush_log_at_trx_commit = 1 in MySQL, synchronous = FULL in SQLite.";
     /// The program's row was committed, and a later transaction deleted it or changed it so that the query omits it.
     RowDeleted => "Find the statement that deletes or overwrites the row, or query rows that are meant to stay.";
     /// The program accepted a request, which then had none of its effects.
@@ -110,10 +110,10 @@ causes! {
     HandlerBlocked =>
         "Look at where it waits: for a lock that an error has left held, in a call without a timeout, in a loop that retries a connection, or for records that its client or a buffer holds back.";
     /// A running member stopped sending heartbeats, was removed from its group, and never rejoined.
-    HeartbeatsStopped => "Look for a handler or callback that blocks, and exit the process when the consumer ends.";
+    HeartbeatsStopped => "Exit the process when its consumer has stopped, so that a supervisor restarts it.";
     /// A program left its group, kept running, and never rejoined. Client libraries do that when the application has
     /// not polled for max.poll.interval.ms.
-    StoppedPolling => "Look for a call that blocks, a retry loop that never ends, or a task that has died, and exit the process when the poll loop ends.";
+    StoppedPolling => "Exit the process when it has stopped polling, so that a supervisor restarts it.";
     /// A running member is assigned the partition, but does not fetch it. The program has left it paused, or its client
     /// library has given up on it after an error.
     PartitionPaused => "Resume a paused partition after the error or the rebalance that paused it, and exit or subscribe again if poll() returns an error.";

@@ -79,11 +79,28 @@ impl<'a> Seen<'_, 'a> {
             OutputDiffers if self.is_stateful() && self.attempts() == 0 => self.has_taken_over().then_some(
                 "This value depends on earlier records. Keep that state where it survives a restart and a rebalance.",
             ),
+            OutputDiffers if self.attempts() == 0 => None,
+            // The trial shows that the program waits, and not for what.
+            HandlerBlocked if case.runs_programs(of) => None,
             ReprocessedAfterRebalance if self.is("reordered") => Some(STOP_WORK),
+            // These have neither unique keys nor idempotency keys.
+            ResponseLost if self.writes_to("redis ") || self.writes_to("mail ") => None,
+            ResponseLost if self.writes_to("index ") => Some(
+                "Derive the id of the document from its record, and write the whole document, so that a retry replaces it.",
+            ),
+            ResponseLost if self.writes_to("bucket ") => Some(
+                "Derive the key of the object from its record, so that a retry replaces it.",
+            ),
             ResponseLost if self.writes().any(|write| case.history.setup.servers.contains(&write.node)) => Some(
                 "Make the write idempotent, such as with a unique key: a commit without a response may have succeeded.",
             ),
-            LostByDatabase if self.outputs().any(|output| output.destination.starts_with("redis ")) => Some(
+            LostByDatabase if self.writes_to("collection ") => Some(
+                "Write with w=majority or j=true, so that MongoDB responds only after its journal is synced.",
+            ),
+            LostByDatabase if self.writes_to("file ") => Some(
+                "Sync the file before you commit the offset.",
+            ),
+            LostByDatabase if self.writes_to("redis ") => Some(
                 "Run Redis with appendonly yes and appendfsync always, or keep there only what can be rebuilt.",
             ),
             NotRevoked => Some(STOP_WORK),
@@ -298,6 +315,11 @@ impl<'a> Seen<'_, 'a> {
     /// Returns the outputs from which the work in the evidence was inferred.
     fn outputs(&self) -> impl Iterator<Item = &'a Output> {
         self.writes().filter_map(|write| write.kind.output())
+    }
+
+    /// True if one of those goes to this kind of destination, such as `redis `.
+    fn writes_to(&self, kind: &str) -> bool {
+        self.outputs().any(|output| output.destination.starts_with(kind))
     }
 
     fn writes(&self) -> impl Iterator<Item = &'a Event> {
