@@ -125,8 +125,7 @@ const DISCOVERY: [&str; 9] =
     ["records", "schema", "request", "respond", "env_file", "setup", "migrations", "topic", "line"];
 
 /// The options that concern only the results and the extent of a search, or that a saved file would lack.
-const NOT_FOR_WRITE: [&str; 8] =
-    ["json", "verbose", "out", "overrides", "variant", "budget", "time", "shard"];
+const NOT_FOR_WRITE: [&str; 7] = ["json", "verbose", "out", "variant", "budget", "time", "shard"];
 
 #[derive(clap::Args, Debug)]
 #[command(group = ArgGroup::new("programs").args(["program", "compose", "service"]).multiple(true))]

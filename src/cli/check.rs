@@ -72,6 +72,9 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         trial_time: Default::default(),
     };
     if args.write.is_some() {
+        if !args.discovers() && !args.overrides.is_empty() {
+            bail!("`--set` cannot be used with `--write` of an existing scenario: edit the file");
+        }
         // There are no results that a signal would have to wait for.
         limits.interrupt.finish();
     }
@@ -101,7 +104,10 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     let deadline = limits.deadline.clone();
     let options = Options { deadline, ..options(args, found.as_ref(), accepted) };
     match (&args.write, &found) {
-        (Some(file), Some(found)) => return contract::write(file, found, &plan, &options, streams),
+        (Some(file), Some(found)) => {
+            let text = discovered_text(args, found, text);
+            return contract::write(file, &text, &found.gaps, &plan, &options, streams);
+        }
         (Some(file), None) => return contract::update(file, &plan, &options, streams),
         _ if args.reports.json => {}
         _ => streams.print(&fit(&describe(&plan), streams.layout().width))?,
@@ -127,6 +133,11 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     session.conclude(&outcome, streams)
 }
 
+/// Returns the scenario to save. Only the one that was discovered has comments, so it is preferred unless `--set` has changed it.
+fn discovered_text(args: &Check, found: &Discovered, overridden: String) -> String {
+    if args.overrides.is_empty() { found.text.clone() } else { overridden }
+}
+
 /// Says where the patches of a check belong. `overridden` is its scenario with the values of `--set`.
 fn pending(args: &Check, found: Option<&Discovered>, overridden: String, given: &Given) -> Pending {
     let flag = |name: &str, value: &str| format!(" --{name} {}", quoted(value));
@@ -135,9 +146,8 @@ fn pending(args: &Check, found: Option<&Discovered>, overridden: String, given: 
     flags.extend(args.variant.iter().map(|id| flag("variant", id)));
     flags.extend(args.kafka.iter().map(|release| flag("kafka", release)));
     let (file, discovered) = match found {
-        Some(Discovered { name, text, .. }) => {
-            let text = if args.overrides.is_empty() { text.clone() } else { overridden };
-            (file_stem(name) + SUFFIX, Some(text))
+        Some(found) => {
+            (file_stem(&found.name) + SUFFIX, Some(discovered_text(args, found, overridden)))
         }
         None => {
             flags.extend(args.overrides.iter().map(|set| flag("set", set)));

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use retrial_check::{CheckError, Options, describe, expectations, propose};
-use retrial_discover::Discovered;
 use retrial_plan::{ContractPlan, Plan};
 use retrial_report::{Tone, fit, quoted};
 use retrial_scenario::{Scenario, contracts, with_contracts};
@@ -14,19 +13,18 @@ use super::{exit::Exit, progress::LiveLine, scenarios, secrets, streams::Streams
 /// Writes a discovered scenario. If no contract can be proposed, the file is written without one, so that it can be completed.
 pub(super) fn write(
     file: &Path,
-    found: &Discovered,
+    text: &str,
+    gaps: &[String],
     plan: &Plan,
     options: &Options,
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
     let proposed = proposal(plan, options, streams);
     let plan = proposed.as_ref().unwrap_or(plan);
-    scenarios::save(file, &(with_contracts(&found.text, plan) + &expectations(plan, options)))?;
+    scenarios::save(file, &(with_contracts(text, plan) + &expectations(plan, options)))?;
     let width = streams.layout().width;
     let untested = plan.contract.values().flat_map(|contract| &contract.untested);
-    for gap in
-        found.gaps.iter().cloned().chain(untested.map(|(what, why)| format!("{what} ({why})")))
-    {
+    for gap in gaps.iter().cloned().chain(untested.map(|(what, why)| format!("{what} ({why})"))) {
         streams.print(&fit(&format!("Left out: {gap}.\n"), width))?;
     }
     streams.print(&fit(&describe(plan), width))?;

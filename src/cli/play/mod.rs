@@ -3,6 +3,10 @@
 //! The text of the scenario is the only state, and the page has it. A click posts that text with an `edit`, and gets the new text
 //! and its `controls` from `views`. Then the page asks for the run, which a `worker` makes. So `retrial run` repeats whatever the
 //! page shows.
+//!
+//! The whole trial runs again after each click. The nemesis always has exactly one pending timer, and `[chaos]` ignores a `clicked`
+//! step, so a click changes nothing before its time. The report's `picture` turns the model into tables over time, and the scripts
+//! only draw those.
 
 mod edit;
 mod file;

@@ -99,6 +99,7 @@ fn a_flag_without_an_effect_is_refused() {
         (&["hunt", "--seeds=0..2", &file], "--variations=2"),
         (&["hunt", "--merge=journal.json"], "--shard=0/2"),
         (&["check", "--write", &file], "--for=1m"),
+        (&["check", "--write", &file], "--set=run.seed=2"),
         (&["check", &file], "--header=a:b"),
         (&["lint", &file], "--unconfined"),
         (&["check", "--service=a=true"], "--variant=a"),

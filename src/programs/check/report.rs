@@ -221,7 +221,7 @@ impl Outcome {
                 Remark::BestEffort(why) => (Delivery::BestEffort, why.clone()),
                 Remark::State => (
                     Delivery::State,
-                    "the program reads it back. Its content is not compared, only the other outputs are".into(),
+                    "its content is not compared, only the other outputs are".into(),
                 ),
                 Remark::NotJudged(why) => (Delivery::NotJudged, why.clone()),
                 Remark::Diverted(why) => (Delivery::Diverted, why.clone()),
