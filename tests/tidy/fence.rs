@@ -177,6 +177,7 @@ fn runner_rule(source: &Source) -> Vec<Violation> {
         "src/testbed/trial/runner/chaos/moments",
         "src/testbed/trial/acts",
         "src/testbed/trial/nemesis/board",
+        "src/testbed/trial/nemesis/watches",
         "src/programs/host/machine",
         "src/programs/host/inspection",
     ];
