@@ -62,11 +62,15 @@ fn a_program_with_two_clusters_is_rejected() {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_binary_file_is_state_only_if_the_program_reads_it_back() {
-    assert_has(&check_saved("checkpoints", 0, "--only=terminate"), &["file checkpoints/*: state"]);
+fn a_binary_checkpoint_passes_only_as_saved_state() {
     assert_has(
-        &check("checkpoints", 1, "--only=terminate --env=BUG=yes"),
-        &["neither text nor gzip"],
+        &check_saved("checkpoints", 0, "--only=leader-move"),
+        &["file checkpoints/*: state"],
+    );
+    let report = check("checkpoints", 1, "--only=leader-move");
+    assert_has(
+        &report,
+        &["checkpoints/latest is taken for state", "--write billing.scenario.toml"],
     );
 }
 
@@ -80,24 +84,22 @@ fn a_topic_that_a_member_reads_back_is_no_input_and_passes_only_as_saved_state()
 
 #[test]
 #[ignore = "needs Python"]
-fn a_database_is_state_only_if_it_has_nothing_but_snapshots() {
+fn each_table_that_records_change_in_a_database_of_snapshots_is_a_question() {
     assert_has(
         &check_saved("snapshots", 0, "--only=terminate"),
         &["table * in recovery.db: state"],
     );
-    for (books, shown) in
-        [("table", ": table"), ("pickled", "content of table"), ("counted", "content of table")]
-    {
-        let report =
-            check("snapshots", 1, &format!("--only=error --fail-fast --env=BOOKS={books}"));
-        assert_has(&report, &[&format!("{shown} snapshots in recovery.db is not tested")]);
+    for (books, table) in [("table", "books"), ("pickled", "snapshots"), ("counted", "snapshots")] {
+        let report = check("snapshots", 1, &format!("--only=leader-move --env=BOOKS={books}"));
+        assert_has(&report, &[&format!("content of table {table} in recovery.db is not tested")]);
     }
 }
 
 #[test]
 #[ignore = "needs Python"]
-fn what_a_timer_counts_is_no_total() {
-    assert_has(&check_saved("renews_lease", 0, "--only=error"), &["✓ billing loses nothing"]);
+fn what_a_timer_counts_is_a_question_and_hides_no_total_beside_it() {
+    let report = check_saved("renews_lease", 1, "--only=error");
+    assert_has(&report, &["value in table counters in counters.db is not tested", "1 question"]);
     let report = check("renews_lease", 1, "--only=error --fail-fast --env=BUG=yes");
     assert_has(&report, &["table counters in counters.db: lost"]);
 }
@@ -184,10 +186,10 @@ fn a_stop_at_a_bad_record_is_no_loss_if_nothing_shows_how_far_the_program_is() {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_queue_is_state_although_it_has_ids() {
+fn a_binary_queue_with_ids_is_a_question() {
     for queue in ["file", "spool"] {
-        let report = check_saved("queues", 0, &format!("--only=terminate --env=QUEUE={queue}"));
-        assert_has(&report, &["file queue/*: state"]);
+        let report = check("queues", 1, &format!("--only=leader-move --env=QUEUE={queue}"));
+        assert_has(&report, &["file queue/", "neither text nor gzip"]);
     }
 }
 
@@ -456,7 +458,7 @@ fn a_program_with_state_may_neither_stop_at_an_unusual_record_nor_lose_another()
     assert_has(&check(0, &["--env=SENDS=yes", WAIVES_SHARES]), &["✓ billing loses nothing"]);
     for (flags, shown) in [
         ("--env=EXITS=yes", "✗ billing stops at a bad record"),
-        ("--env=BUG=yes", "table balances in books.db: lost"),
+        ("--env=BUG=yes", "? billing loses nothing"),
         ("--env=BUG=yes --env=SENDS=yes", "POST payments/charges: lost"),
         ("--env=BUG=yes --env=FORWARDS=yes", "lacks its usual output at table balances"),
     ] {
@@ -540,9 +542,9 @@ fn a_key_is_updated_before_and_after_an_operator_acts() {
             "--expect=file*=best-effort",
         ];
         let (project, flags) =
-            (Project::new(&[("main.py", PROGRAM)]), [&flags[..], &more].concat());
-        project.check(0, &flags);
-        let report = project.check(1, &[&flags[..], &["--env=BUG=yes", "--fail-fast"]].concat());
+            (|| Project::new(&[("main.py", PROGRAM)]), [&flags[..], &more].concat());
+        project().check_saved(0, &flags);
+        let report = project().check(1, &[&flags[..], &["--env=BUG=yes", "--fail-fast"]].concat());
         assert_has(&report, &["✗ billing loses work"]);
     }
 }

@@ -15,6 +15,11 @@
 //! | `logs` | which of the records that programs have sent are in Kafka's logs |
 //! | `judge` | which expected output a write is, and what is left |
 //! | `fold` | passes each event to the judge, tries patches for what is left, and returns the events that follow |
+//!
+//! During a trial, `fold` returns events such as `Observed` and `Processed`. They are recorded at once, so triggers and the end of
+//! the trial can wait for them. Totals are compared at each milestone, and again once the logs have been read back. The groups of
+//! one process share a contract and a ledger. Between services, `fold/pipeline.rs` tells the reader of a record what its writer's
+//! judge has found.
 
 #![allow(
     missing_docs,

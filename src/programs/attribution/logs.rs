@@ -186,7 +186,7 @@ impl Sends {
                 return self.end(open, *result);
             }
             EventKind::Trial(TrialEvent::Milestone { .. }) => {
-                let open = self.transactions.iter_mut().filter(|own| own.result.is_none());
+                let open = self.transactions.iter_mut().filter(|it| it.result.is_none());
                 open.for_each(|transaction| transaction.open_at = Some(event.id));
             }
             EventKind::Machine(MachineEvent::Stopped { .. }) => {
@@ -249,8 +249,8 @@ impl Sends {
             logs.copies.extend((count != 1).then(|| (record.clone(), count)));
             logs.lost.extend(is_lost.then(|| record.clone()));
             let transaction = send.transaction.map(|index| &self.transactions[index]);
-            let committed = transaction.filter(|own| own.result == Some(TransactionResult::Commit));
-            logs.open_at.extend(committed.and_then(|own| Some((record.clone(), own.open_at?))));
+            let committed = transaction.filter(|it| it.result == Some(TransactionResult::Commit));
+            logs.open_at.extend(committed.and_then(|it| Some((record.clone(), it.open_at?))));
             stored.extend(last.map(|place| (place, send.event, record)));
         }
         stored.sort();

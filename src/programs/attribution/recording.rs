@@ -133,10 +133,10 @@ impl Recording {
                 group.members.iter().any(|member| **member == *machine_of(client))
             };
             let inside = setup.groups.values().filter(|other| other.members.iter().any(is_inside));
-            let own = setup.with_additional(name).filter_map(|name| setup.groups.get(name));
+            let names = setup.with_additional(name).filter_map(|name| setup.groups.get(name));
             let group = Group {
                 members: group.members.clone(),
-                inputs: own.flat_map(|group| group.topics.clone()).collect(),
+                inputs: names.flat_map(|group| group.topics.clone()).collect(),
                 reads: inside.flat_map(|group| group.topics.clone()).collect(),
             };
             (name.clone(), group)

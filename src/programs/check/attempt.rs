@@ -3,7 +3,7 @@
 use std::{cell::OnceCell, sync::Arc, time::Duration};
 
 use retrial_history::{
-    Event, EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, Standing, TrialEvent,
+    Event, EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, Treatment, TrialEvent,
 };
 use retrial_host::run_observed;
 use retrial_plan::{Action, End, EventName, Expectation, Guarantee, Plan, Span, Trigger, Untested};
@@ -328,10 +328,10 @@ impl Attempt {
         let names: SortedSet<_> = claims.map(|claim| &*claim.of).collect();
         let all = names.into_iter().filter_map(|of| {
             let outputs = stage.setup.contracts.get(of).into_iter().flat_map(|own| &own.outputs);
-            let outputs = outputs.filter(|own| matches!(own.standing, Standing::Judged { .. }));
+            let outputs = outputs.filter(|own| matches!(own.treatment, Treatment::Judged { .. }));
             let outputs = outputs.map(|output| Arc::clone(&output.name));
             let outputs = Vec::from_iter(outputs.filter(|name| is_whole || stage.is_total(name)));
-            (is_whole || !outputs.is_empty()).then(|| Question::of_unusual_shares(of, outputs))
+            (is_whole || !outputs.is_empty()).then(|| Question::of_unusual_totals(of, outputs))
         });
         all.collect()
     }
@@ -344,7 +344,7 @@ impl Attempt {
         let is_asked = |Question { of, .. }: &&Question| {
             let contract = self.stage.plan.contract.get(&**of);
             (self.shows_only_stalls() || open.iter().any(|question| question.of == *of))
-                && !contract.is_some_and(|contract| contract.waives(Untested::UnusualShares))
+                && !contract.is_some_and(|contract| contract.waives(Untested::UnusualTotals))
         };
         others.extend(shares.iter().filter(is_asked).cloned());
         others

@@ -20,6 +20,12 @@
 //! | `outcome`, `accept`, `coverage` | groups the results, and sets the known findings apart |
 //! | `report`, `matrix`, `topology`, `terminal` | builds the public `CheckReport`, and renders it as text |
 //! | `merge` | merges the reports of shards |
+//!
+//! A serial run that differs from its contract ends the check. The next round begins only when the last has left nothing that a
+//! further fault could hide. Each violation, question and unknown verdict belongs to one round, and a claim has the worst of those.
+//! The terminal, the page, JUnit and JSON are all rendered from the `CheckReport`.
+//!
+//! `README.md` has the rules of the search. `RETRIAL_LOG=retrial_check=debug` lists each round and trial.
 
 mod accept;
 mod attempt;

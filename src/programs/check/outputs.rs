@@ -1,6 +1,6 @@
 //! What a check says about each output and each peer, and when those keep it from passing.
 
-use retrial_history::{Change, Medium, ProgramEvent, Standing};
+use retrial_history::{Change, Medium, ProgramEvent, Treatment};
 use retrial_host::Observations;
 use retrial_plan::{Occasion, Plan, Untested, is_changelog, matches_masked, matches_pattern};
 use retrial_propose::hint;
@@ -58,7 +58,8 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
         };
         let (of, name) = (actor(&output.by), &*output.destination);
         let contract = setup.contracts.get(&*of);
-        let standing = contract.and_then(|it| it.select(Some(name)).next()).map(|it| &it.standing);
+        let treatment =
+            contract.and_then(|it| it.select(Some(name)).next()).map(|it| &it.treatment);
         let is_judged = output.effects.iter().any(|it| !it.is_partial)
             || (output.record.is_some() && plan.producers.contains_key(&of));
         let waiver = contract.and_then(|it| it.contract.waiver(name));
@@ -67,13 +68,13 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
             .contracts
             .values()
             .find_map(|own| own.contract.waiver(name).and(own.contract.state_pattern(name)));
-        let remark = match (standing, waiver.or(hint(output))) {
+        let remark = match (treatment, waiver.or(hint(output))) {
             _ if is_judged || matches!(output.change, Change::Rejected(_)) => continue,
-            (Some(Standing::Judged { .. }), _) => continue,
+            (Some(Treatment::Judged { .. }), _) => continue,
             _ if state.is_some() => Remark::State,
-            (Some(Standing::BestEffort(why)), _) => Remark::BestEffort(why.clone()),
-            (Some(Standing::Asked(why)), _) => Remark::Asked(why.clone()),
-            (Some(Standing::NotJudged(why)), _) => Remark::NotJudged(why.clone()),
+            (Some(Treatment::BestEffort(why)), _) => Remark::BestEffort(why.clone()),
+            (Some(Treatment::Asked(why)), _) => Remark::Asked(why.clone()),
+            (Some(Treatment::NotJudged(why)), _) => Remark::NotJudged(why.clone()),
             (None, Some(why)) => Remark::BestEffort(why.to_owned()),
             _ if contract.is_some() => {
                 Remark::NotJudged("nothing goes there without a fault".into())

@@ -2,7 +2,7 @@
 
 use rand::{RngExt as _, SeedableRng as _, seq::IndexedRandom as _};
 use rand_chacha::ChaCha8Rng;
-use retrial_history::Standing;
+use retrial_history::Treatment;
 use retrial_plan::{EventName, Span};
 use retrial_trial::ActKind;
 use retrial_types::SortedSet;
@@ -38,7 +38,7 @@ const MAX_CORPUS: usize = 2_000;
 
 /// True if an output is judged by its final state.
 fn has_state(stage: &Stage) -> bool {
-    stage.outputs().any(|output| matches!(output, Standing::Judged { is_state: true, .. }))
+    stage.outputs().any(|output| matches!(output, Treatment::Judged { is_state: true, .. }))
 }
 
 /// Returns a fault at each of its points at which it applies.
@@ -104,7 +104,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     rounds.extend(at_last_record);
     rounds.extend(interleaved(stage, &rounds));
     rounds.extend(within_stories(stage, points));
-    // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
+    // Most public applications fail at an error of a peer (benches/applications/README.md), and those rounds restart no program.
     let is_fruitful = |round: &Round| {
         matches!(round.fault(), Some(Fault::Error | Fault::Unavailable | Fault::Refuse))
     };

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use retrial_history::{Change, EventId, NodeName, Output, Standing};
+use retrial_history::{Change, EventId, NodeName, Output, Treatment};
 use retrial_plan::{EARLY_OR_LAST, EventName::*, Plan};
 use retrial_propose::looks_like_work;
 use retrial_trial::{ActKind, Acts};
@@ -46,7 +46,7 @@ pub fn activities(trial: &Trial) -> Vec<Activity> {
             history.setup.contracts.values().flat_map(|it| it.select(Some(&output.destination)));
         looks_like_work(output)
             || (output.is_stored()
-                && known.any(|it| matches!(it.standing, Standing::Judged { .. })))
+                && known.any(|it| matches!(it.treatment, Treatment::Judged { .. })))
     };
     for event in &history.events {
         if let Some(output) = event.kind.output()

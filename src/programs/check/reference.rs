@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Deviation, ProgramEvent, Standing, TrialEvent};
+use retrial_history::{Deviation, ProgramEvent, Treatment, TrialEvent};
 use retrial_host::{Deadline, run_observed};
 use retrial_model::machine_of;
 use retrial_plan::{EventName, Plan};
@@ -242,7 +242,7 @@ fn is_final_value(trial: &Trial, of: &str, violation: &Violation) -> bool {
         !setup.contract.merged.contains_key(name)
             && setup
                 .select(Some(name))
-                .any(|output| matches!(output.standing, Standing::Judged { is_state: true, .. }))
+                .any(|output| matches!(output.treatment, Treatment::Judged { is_state: true, .. }))
     })
 }
 

@@ -284,7 +284,7 @@ impl Outcome {
             verdict == Delivery::AtLeastOnce && status(Symptom::Duplicate) == Status::Holds;
         notes.extend(is_open.then(|| NO_KILL.to_owned()));
         let output = self.contracts.get(of).and_then(|it| it.select(Some(name)).next());
-        notes.extend(output.into_iter().flat_map(|it| it.standing.notes()));
+        notes.extend(output.into_iter().flat_map(|it| it.treatment.notes()));
         Output { of: of.to_owned(), name: name.to_owned(), verdict, notes }
     }
 

@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use retrial_history::{Setup, Standing};
+use retrial_history::{Setup, Treatment};
 use retrial_host::{Deadline, TRAINING_RECORDS, keys_and_partitions, setup_of};
 use retrial_plan::{
     End, Expectation, Guarantee, Occasion, Plan, ProducerPlan, Span, Start, TextTemplate, TopicPlan,
@@ -161,7 +161,7 @@ impl Stage {
         match self.setup.contracts.get(group) {
             Some(contract) => contract
                 .select(Some(destination))
-                .any(|it| matches!(it.standing, Standing::Judged { has_totals: false, .. })),
+                .any(|it| matches!(it.treatment, Treatment::Judged { has_totals: false, .. })),
             None => self
                 .setup
                 .judged_outputs(group)
@@ -184,8 +184,8 @@ impl Stage {
     }
 
     /// Returns the standing of each output of each contract.
-    pub fn outputs(&self) -> impl Iterator<Item = &Standing> {
-        self.setup.contracts.values().flat_map(|it| &it.outputs).map(|it| &it.standing)
+    pub fn outputs(&self) -> impl Iterator<Item = &Treatment> {
+        self.setup.contracts.values().flat_map(|it| &it.outputs).map(|it| &it.treatment)
     }
 
     /// Returns the records of each source that follow the last round, once it is over. An alternative is permitted only within
@@ -266,7 +266,7 @@ impl Stage {
     /// True if this output is judged by a number or a final value.
     pub fn is_total(&self, output: &str) -> bool {
         let mut known = self.setup.contracts.values().flat_map(|it| it.select(Some(output)));
-        known.any(|it| matches!(it.standing, Standing::Judged { has_totals: true, .. }))
+        known.any(|it| matches!(it.treatment, Treatment::Judged { has_totals: true, .. }))
     }
 
     /// True if an unusual record may change any output that the other records owe, and not only totals. It is made from a further

@@ -36,7 +36,7 @@ mod variants;
 
 use std::{path::Path, sync::Arc};
 
-use retrial_history::{ClientEvent, Loss, MachineEvent, PROGRAM_FAILED, ProgramEvent, Standing};
+use retrial_history::{ClientEvent, Loss, MachineEvent, PROGRAM_FAILED, ProgramEvent, Treatment};
 use retrial_host::{Protocol, find_migrations, run_discovery, setup_of};
 use retrial_plan::{Discovery, GroupPlan, Level, Plan, ServiceKind};
 use retrial_propose::hint;
@@ -522,10 +522,10 @@ fn with_local_state(draft: &Draft<'_>) -> Result<Vec<String>, Problem> {
     let serial = if draft.program.is_to_be_saved { Serial::Full } else { Serial::Brief };
     let setup = setup_of(&unclaimed_plan(paced(&plan, serial).as_ref().unwrap_or(&plan)));
     let local = setup.contracts.iter().filter(|(name, contract)| {
-        let mut standings = contract.outputs.iter().map(|output| &output.standing);
+        let mut treatments = contract.outputs.iter().map(|output| &output.treatment);
         plan.groups.contains_key(&***name)
-            && standings.any(|standing| {
-                matches!(standing, Standing::Judged { is_state: true, is_local: true, .. })
+            && treatments.any(|treatment| {
+                matches!(treatment, Treatment::Judged { is_state: true, is_local: true, .. })
             })
     });
     Ok(local.map(|(name, _)| name.to_string()).collect())

@@ -22,7 +22,7 @@ pub(super) fn of(words: &[(&str, Option<&Input>)]) -> [String; 2] {
     };
     let is_fixed = |part: &str, separator: &str| {
         let is_hex =
-            has_digit(part) && part.len() > 3 && part.chars().all(|own| own.is_ascii_hexdigit());
+            has_digit(part) && part.len() > 3 && part.chars().all(|it| it.is_ascii_hexdigit());
         (part.contains(char::is_alphabetic) && !is_hex && !is_time(part))
             || has_placeholder(part)
             || (separator == ":" && input.is_some_and(|input| input.has_value(part)))
@@ -36,14 +36,14 @@ pub(super) fn of(words: &[(&str, Option<&Input>)]) -> [String; 2] {
     };
     let head = cuts.iter().enumerate().rev().find_map(|(index, &at)| {
         let head = &first[..=at];
-        let is_common = patterns.iter().all(|own| own.len() > head.len() && own.starts_with(head));
+        let is_common = patterns.iter().all(|it| it.len() > head.len() && it.starts_with(head));
         (is_common && is_fixed(part(index), &first[at..=at])).then_some(head)
     });
     let head = head.unwrap_or_default();
     let tail = cuts.iter().enumerate().find_map(|(index, &at)| {
         let tail = &first[at..];
         let is_common =
-            patterns.iter().all(|own| own.len() > head.len() + tail.len() && own.ends_with(tail));
+            patterns.iter().all(|it| it.len() > head.len() + tail.len() && it.ends_with(tail));
         (is_common && is_fixed(part(index + 1), &first[at..=at])).then_some(tail)
     });
     [head, tail.unwrap_or_default()].map(str::to_owned)

@@ -174,8 +174,9 @@ pub(super) fn only_output(run: &SerialRun) -> Option<&Arc<str>> {
                 files.insert(&output.destination);
                 let written = lower_words(output.content.fields.iter().map(|field| &*field.value));
                 has_copies &= named.iter().all(|work| {
-                    let own = payload(&run.ledger.inputs[*work].content).map(|field| &*field.value);
-                    lower_words(own).is_subset(&written)
+                    let received =
+                        payload(&run.ledger.inputs[*work].content).map(|field| &*field.value);
+                    lower_words(received).is_subset(&written)
                 });
             }
             (_, Medium::Printed) => {
@@ -253,7 +254,7 @@ pub(super) fn has_ids(run: &SerialRun, name: &str) -> bool {
     let Ledger { inputs, ids, .. } = &run.ledger;
     let key = |work: usize| (&run.samples[work], inputs[work].slots().get(Field::KEY));
     let mut seen = BTreeSet::new();
-    let recurring = (0..inputs.len()).map(key).filter(|own| own.1.is_some() && !seen.insert(*own));
+    let recurring = (0..inputs.len()).map(key).filter(|it| it.1.is_some() && !seen.insert(*it));
     let recurring = BTreeSet::from_iter(recurring.map(|(sample, _)| sample));
     let mut fields = run.ledger.writes_to(name).flat_map(|write| &write.output.content.fields);
     fields.any(|field| {
@@ -310,14 +311,15 @@ fn puts_aside(run: &SerialRun, outputs: &BTreeSet<&str>) -> bool {
             (&*write.output, run.causes(write));
         let values = || content.fields.iter().map(|field| &*field.value);
         if outputs.contains(&**destination) {
-            let (written, own) = (lower_words(values()), works.iter().map(|work| &inputs[*work]));
+            let (written, records) =
+                (lower_words(values()), works.iter().map(|work| &inputs[*work]));
             let is_copied = |input: &Input| {
                 lower_words(payload(&input.content).map(|field| &*field.value)).is_subset(&written)
             };
-            if *medium != Medium::Topic || !own.clone().all(is_copied) {
+            if *medium != Medium::Topic || !records.clone().all(is_copied) {
                 return false;
             }
-            let all = own.flat_map(|input| &input.content.fields).map(|field| &*field.value);
+            let all = records.flat_map(|input| &input.content.fields).map(|field| &*field.value);
             let received = lower_words(all);
             let is_remark = |word: &String| !has_digit(word) && !received.contains(word);
             remarked.extend(works.iter().filter(|_| written.iter().any(is_remark)));
@@ -368,10 +370,10 @@ pub(super) fn rejection(
     });
     let mut rejected: Vec<_> = rejected.collect();
     let status = |(sample, input): (&String, &Input)| {
-        let own = required.iter().filter(|cause| cause.sample.as_ref() == Some(sample));
+        let of_sample = required.iter().filter(|cause| cause.sample.as_ref() == Some(sample));
         let copied = lower_words(input.content.fields.iter().map(|field| &*field.value));
         let mut values =
-            own.flat_map(|cause| cause.content.values()).map(|value| value.to_lowercase());
+            of_sample.flat_map(|cause| cause.content.values()).map(|value| value.to_lowercase());
         values.find(|value| {
             (DEAD_LETTERS.contains(&&**value) || is_failure(value))
                 && !copied.iter().any(|word| is_failure(word) || word == value)
@@ -384,7 +386,7 @@ pub(super) fn rejection(
         );
         rejected.push((Untested::Sample("that succeeds").to_string(), why));
     }
-    let is_made_up = plan.producers.values().any(|own| own.value.0 == ProducerPlan::MADE_UP_VALUE);
+    let is_made_up = plan.producers.values().any(|it| it.value.0 == ProducerPlan::MADE_UP_VALUE);
     let outputs = BTreeSet::from_iter(required.iter().map(|cause| &*cause.output));
     if is_made_up && !outputs.iter().any(|name| is_own(name)) && puts_aside(run, &outputs) {
         let why = "it only passes on each made-up record with an error or further fields, so it may have rejected them all. \

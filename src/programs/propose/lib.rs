@@ -113,11 +113,11 @@ impl Proposal {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Inconclusive {
     output: String,
-    doubt: Doubt,
+    uncertainty: Uncertainty,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-enum Doubt {
+enum Uncertainty {
     /// The runs disagree about whether it exists.
     Disagreement,
     /// They give no entry for another reason.
@@ -256,8 +256,9 @@ fn propose_split(
     let (mut disagreements, mut inconclusive) = (Vec::new(), late_outputs(&contract, &runs[0]));
     for (output, obstacle, hint) in obstacles {
         let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
-        let doubt = if is_disagreement { Doubt::Disagreement } else { Doubt::Irregular };
-        let own = Inconclusive { output: output.to_string(), doubt };
+        let uncertainty =
+            if is_disagreement { Uncertainty::Disagreement } else { Uncertainty::Irregular };
+        let own = Inconclusive { output: output.to_string(), uncertainty };
         let is_final = matches!(obstacle, Obstacle::NotGenerated | Obstacle::Snapshots);
         inconclusive.extend((hint.is_none() && !is_final).then_some(own));
         match obstacle {
@@ -297,8 +298,10 @@ fn late_outputs(contract: &ContractPlan, run: &SerialRun) -> Vec<Inconclusive> {
         let regular = causes.filter(|cause| cause.times != Some(0));
         let samples = BTreeSet::from_iter(regular.filter_map(|cause| cause.sample.clone()));
         let has_other = run.samples.iter().any(|sample| !samples.contains(sample));
-        (has_other && has_late_write(run, output))
-            .then(|| Inconclusive { output: output.to_string(), doubt: Doubt::Late { samples } })
+        (has_other && has_late_write(run, output)).then(|| Inconclusive {
+            output: output.to_string(),
+            uncertainty: Uncertainty::Late { samples },
+        })
     });
     late.collect()
 }
@@ -479,7 +482,7 @@ fn add(
         || background::contents(runs, &destination.layout, found.has_background, is_uncaused);
     if !found.has_background {
         let contents = Some(contents()).filter(|contents| !contents.is_empty());
-        let contents = contents.map(|own| if is_work { own } else { background::anything() });
+        let contents = contents.map(|it| if is_work { it } else { background::anything() });
         new.at_start.extend(contents.map(|contents| (name.clone(), contents)));
     } else if is_work {
         new.background.insert(name.clone(), contents());

@@ -135,7 +135,7 @@ fn numbers(run: &SerialRun, series: &[(&Example<'_>, &str)]) -> Option<Vec<f64>>
     let parsed = parsed.collect::<Option<Vec<_>>>()?;
     let is_id =
         parsed.iter().any(|(text, value)| *text != parsed[0].0 || value.abs() >= SMALLEST_ID);
-    (!is_id && !are_positions(run, series)).then(|| parsed.iter().map(|own| own.1).collect())
+    (!is_id && !are_positions(run, series)).then(|| parsed.iter().map(|it| it.1).collect())
 }
 
 /// True if each word is the offset of its record, the next offset, or its partition.
@@ -145,16 +145,16 @@ fn are_positions(run: &SerialRun, series: &[(&Example<'_>, &str)]) -> bool {
         run.ledger.inputs[example.observed.work].receipts.iter().any(|receipt| {
             let (partition, offset) =
                 (receipt.delivery.partition.partition, receipt.delivery.offset.0);
-            [offset, offset + 1, partition.into()].iter().any(|own| Some(*own as f64) == value)
+            [offset, offset + 1, partition.into()].iter().any(|it| Some(*it as f64) == value)
         })
     })
 }
 
 /// Returns the text around the only number in a word, such as a currency, and that number.
 pub(super) fn number(word: &str) -> Option<([&str; 2], f64)> {
-    let digit = word.find(|own: char| own.is_ascii_digit())?;
+    let digit = word.find(|it: char| it.is_ascii_digit())?;
     let start = if word[..digit].ends_with('-') { digit - 1 } else { digit };
-    let end = word.rfind(|own: char| own.is_ascii_digit())? + 1;
+    let end = word.rfind(|it: char| it.is_ascii_digit())? + 1;
     let value = word[start..end].parse().ok().filter(|value: &f64| value.is_finite())?;
     Some(([&word[..start], &word[end..]], value))
 }

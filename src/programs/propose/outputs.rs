@@ -437,7 +437,7 @@ impl Runs<'_> {
                 && name != Field::TTL;
             let input = || self.runs[0].ledger.inputs[output.work].slots().values();
             let is_copied = |word: &str| {
-                input().any(|own| is_unmistakable(own) && !is_time(own) && word.contains(own))
+                input().any(|it| is_unmistakable(it) && !is_time(it) && word.contains(it))
             };
             let mask = |_, word: &str| {
                 if has_digit(word) && !is_copied(word) { MASKED } else { word }.to_owned()
@@ -656,7 +656,7 @@ fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
             (Change::Delete(_), Some(work)) => {
                 !first.contains(&work)
                     && key(work).is_some()
-                    && first.iter().all(|own| key(*own) == key(work))
+                    && first.iter().all(|it| key(*it) == key(work))
             }
             _ => run.causes(write) != first,
         };

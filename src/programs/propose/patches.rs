@@ -116,15 +116,15 @@ fn alternatives(unmatched: &Unmatched<'_>) -> Vec<Alternative> {
     let is_call = output.medium == Medium::Request;
     if is_call
         && spec.declared.is_empty()
-        && spec.required().all(|own| is_done(own) && !own.is_topic && !own.has_totals())
+        && spec.required().all(|it| is_done(it) && !it.is_topic && !it.has_totals())
     {
         return Vec::new();
     }
     // An alert has an id too, so that alone is not enough.
     let copies_of = |destinations: &[&Destination]| {
-        let owed = destinations.iter().flat_map(|own| {
-            judge.owed(own, work).map(|(_, owed)| expected(own, owed, input.slots()))
-        });
+        let owed = destinations
+            .iter()
+            .flat_map(|it| judge.owed(it, work).map(|(_, owed)| expected(it, owed, input.slots())));
         let (texts, mut needed) =
             (Vec::from_iter(owed.flat_map(Fields::into_values)), values(unmatched));
         needed.retain(|field| texts.iter().any(|text| locate(text, &field.value).is_some()));
@@ -160,10 +160,10 @@ fn values<'u>(unmatched: &Unmatched<'u>) -> Vec<&'u Field> {
 fn copies(item: &Item, needed: &[&Field]) -> Option<Template> {
     let (mut content, mut found) = (Template::new(), BTreeSet::new());
     for (name, values) in columns(&item.fields) {
-        let (text, own) = (values[0], last_name(&name));
+        let (text, field_name) = (values[0], last_name(&name));
         let equal = needed.iter().filter(|field| is_copy(text, &field.value));
         if let Some(field) = equal.max_by_key(|field| {
-            (last_name(&field.name) == own, !found.contains(&without_indices(&field.name)))
+            (last_name(&field.name) == field_name, !found.contains(&without_indices(&field.name)))
         }) {
             found.insert(without_indices(&field.name));
             content.insert(name, format!("{{{}}}", without_indices(&field.name)));

@@ -23,7 +23,7 @@ pub(super) fn candidates(runs: &[SerialRun; 2]) -> Vec<(String, String)> {
     let ranked = BTreeSet::from_iter(fields).into_iter().filter_map(|(topic, field)| {
         let [counts, others] = [&first, &second].map(|records| {
             let mut counts = BTreeMap::<_, usize>::new();
-            for (_, slots) in records.iter().filter(|(own, _)| *own == topic) {
+            for (_, slots) in records.iter().filter(|(it, _)| *it == topic) {
                 *counts.entry(slots.get(field)).or_default() += 1;
             }
             counts

@@ -78,7 +78,7 @@ pub(super) fn widen(contract: &mut ContractPlan, runs: &[SerialRun; 2]) {
             return format!("table * in {path}");
         }
         let directory =
-            directories(name).find(|own| others.iter().all(|other| !other.starts_with(own)));
+            directories(name).find(|it| others.iter().all(|other| !other.starts_with(it)));
         directory.map_or(name.clone(), |directory| format!("{directory}*"))
     });
     contract.state = BTreeSet::from_iter(widened).into_iter().collect();

@@ -70,16 +70,16 @@ pub(super) fn templates(
             has_records: name.is_some(),
             common: counts.into_keys().collect(),
         };
-        let records = run.samples.iter().filter(|own| Some(*own) == name).count();
-        let mut own = Vec::new();
+        let records = run.samples.iter().filter(|it| Some(*it) == name).count();
+        let mut contents = Vec::new();
         for kind in sample.kinds(&examples) {
             for (members, times) in occurrences(&kind, records, name.is_some()) {
                 let content = sample.content(&members, &kind);
-                own.push((content.into_iter().collect::<Fields>(), times));
+                contents.push((content.into_iter().collect::<Fields>(), times));
             }
         }
-        own.sort();
-        for same in own.chunk_by(|one, other| one.0 == other.0) {
+        contents.sort();
+        for same in contents.chunk_by(|one, other| one.0 == other.0) {
             let is_even = same.iter().all(|(_, times)| *times > 0);
             let times = if is_even { same.iter().map(|(_, times)| times).sum() } else { 0 };
             causes.push(CausedOutput {
@@ -122,8 +122,8 @@ fn occurrences<'e>(
     if !may_divide || !is_even || most > MAX_KINDS {
         return vec![(kind.to_vec(), if is_even { most as u32 } else { 0 })];
     }
-    by_work.values_mut().for_each(|own| own.sort_by_key(|example| &example.masked));
-    (0..most).map(|index| (by_work.values().map(|own| own[index]).collect(), 1)).collect()
+    by_work.values_mut().for_each(|it| it.sort_by_key(|example| &example.masked));
+    (0..most).map(|index| (by_work.values().map(|it| it[index]).collect(), 1)).collect()
 }
 
 impl Sample<'_> {
@@ -214,8 +214,8 @@ impl Sample<'_> {
                 .all(|value| skeleton(value) == form);
             let pattern = has_places.then(|| {
                 map_words(&members[0].fields[name], |at, _| {
-                    let column: Vec<_> = values.iter().map(|own| own[at]).collect();
-                    match marks.iter().any(|own| own.get(at) == Some(&MASKED)) {
+                    let column: Vec<_> = values.iter().map(|it| it[at]).collect();
+                    match marks.iter().any(|it| it.get(at) == Some(&MASKED)) {
                         true => choices(kind, name, at, count),
                         false => self.word(members, &column),
                     }
@@ -266,9 +266,9 @@ impl Sample<'_> {
 fn choices(kind: &[&Example<'_>], name: &String, at: usize, count: usize) -> String {
     let values =
         kind.iter().flat_map(|example| [Some(&example.fields), example.other]).map(|fields| {
-            let own = words(fields?.get(name)?);
-            own.get(at).copied().filter(|word| {
-                own.len() == count
+            let parts = words(fields?.get(name)?);
+            parts.get(at).copied().filter(|word| {
+                parts.len() == count
                     && word
                         .chars()
                         .all(|character| character.is_alphabetic() || "_-".contains(character))

@@ -54,7 +54,7 @@ pub(super) fn add(
                 [Field::TTL, Field::TIMESTAMP].contains(&&**field)
                     || !item.incidental.contains(field)
             };
-            for reading in all.into_iter().filter(|own| is_chosen(own.field)) {
+            for reading in all.into_iter().filter(|it| is_chosen(it.field)) {
                 let (place, next) = (
                     (reading.field, reading.position),
                     write.next.map(|next| &runs[index].ledger.writes[next]),
@@ -78,9 +78,9 @@ pub(super) fn add(
         let [head, tail] = affixes::of(&Vec::from_iter(words));
         // Anything else in the word, such as a total, would be hidden with its time.
         let colons = |text: &str| text.matches(':').count();
-        let is_only_time = |own: &Reading<'_>| {
-            own.time.is_some_and(|time| {
-                colons(own.word) <= time.colons() + colons(&head) + colons(&tail)
+        let is_only_time = |it: &Reading<'_>| {
+            it.time.is_some_and(|time| {
+                colons(it.word) <= time.colons() + colons(&head) + colons(&tail)
             })
         };
         let now = fit(&own).filter(|_| own.iter().flatten().all(is_only_time));
@@ -106,7 +106,7 @@ pub(super) fn intermediate(
     runs: &[SerialRun; 2],
 ) -> BTreeSet<String> {
     let (contents, mut all) = (causes.iter().map(|cause| &cause.content), BTreeSet::new());
-    let Some(cause) = causes.iter().find(|cause| cause.content.values().any(|own| has_clock(own)))
+    let Some(cause) = causes.iter().find(|cause| cause.content.values().any(|it| has_clock(it)))
     else {
         return all;
     };
@@ -138,14 +138,13 @@ fn fit(runs: &[Vec<Reading<'_>>; 2]) -> Option<Now> {
         precision = gcd(precision, reading.time?.local as i64);
     }
     // A date that is not part of the time would differ between the runs, and stay masked.
-    let dateless =
-        runs.iter().flatten().filter(|own| own.time.is_some_and(|time| !time.has_date()));
-    let days = BTreeSet::from_iter(dateless.filter_map(|own| {
-        Some(((own.instant()? + own.time?.local - own.time?.utc()) as i64).div_euclid(DAY))
+    let dateless = runs.iter().flatten().filter(|it| it.time.is_some_and(|time| !time.has_date()));
+    let days = BTreeSet::from_iter(dateless.filter_map(|it| {
+        Some(((it.instant()? + it.time?.local - it.time?.utc()) as i64).div_euclid(DAY))
     }));
     let now = Now::between([least, most], precision).filter(|_| days.len() < 2)?;
     // One run alone shows no clock, and a span has a limit.
-    Now::parse(&now.to_string()).filter(|_| runs.iter().all(|own| !own.is_empty()))
+    Now::parse(&now.to_string()).filter(|_| runs.iter().all(|it| !it.is_empty()))
 }
 
 fn gcd(one: i64, other: i64) -> i64 {
@@ -158,7 +157,7 @@ fn are_times(runs: &[Vec<Reading<'_>>; 2]) -> bool {
     let all = Vec::from_iter(runs.iter().flatten().map(|reading| Time::of(reading.word)));
     let dates = all.iter().filter(|time| time.is_some_and(Time::has_date)).count();
     let gap = (SerialRun::SECOND_START.0 - WallTime::SIMULATION_START.0) as f64 / 1e3;
-    let [first, second] = runs.each_ref().map(|own| Some(own.first()?.offsets()?[0]));
+    let [first, second] = runs.each_ref().map(|it| Some(it.first()?.offsets()?[0]));
     2 * dates >= all.len()
         || first.zip(second).is_some_and(|(one, other)| (one - other).abs() < gap / 2.0)
 }

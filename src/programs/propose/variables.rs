@@ -74,7 +74,10 @@ fn all_places<'m>(
     contract: &ContractPlan,
     matches: &'m BTreeMap<usize, Vec<SerialOutput>>,
 ) -> Vec<Place<'m>> {
-    matches.iter().flat_map(|(index, own)| places(*index, &contract.causes[*index], own)).collect()
+    matches
+        .iter()
+        .flat_map(|(index, outputs)| places(*index, &contract.causes[*index], outputs))
+        .collect()
 }
 
 fn add_ids(contract: &mut ContractPlan, matches: &BTreeMap<usize, Vec<SerialOutput>>) {
@@ -195,7 +198,7 @@ impl<'m> Place<'m> {
         let cores = self.cores();
         // A sequence may begin at the time of the start, but then falls behind the clock.
         let times = Vec::from_iter(cores.iter().filter_map(|core| time(core)));
-        let span = times.iter().map(|own| (own - times[0]).abs()).fold(0.0, f64::max);
+        let span = times.iter().map(|it| (it - times[0]).abs()).fold(0.0, f64::max);
         let is_clock = !times.is_empty() && span > self.elapsed - 2.0;
         let numbers = cores.into_iter().map(|core| core.parse::<i64>().ok().filter(|_| !is_clock));
         let Some(mut numbers) = numbers.collect::<Option<Vec<_>>>() else { return false };
@@ -213,8 +216,9 @@ impl<'m> Place<'m> {
         let cores = self.cores();
         let is_long =
             |least| 2 * cores.iter().filter(|core| core.len() >= least).count() > cores.len();
-        let has_letter =
-            |core: &&str| core.contains(|own: char| own.is_alphabetic() && !"TZ".contains(own));
+        let has_letter = |core: &&str| {
+            core.contains(|letter: char| letter.is_alphabetic() && !"TZ".contains(letter))
+        };
         match cores.iter().all(|core| core.bytes().all(|byte| byte.is_ascii_digit())) {
             true => is_long(MIN_DIGITS) && !cores.iter().all(|core| is_time(core)),
             false => {
@@ -234,7 +238,7 @@ impl<'m> Place<'m> {
             && self
                 .values
                 .iter()
-                .all(|(owner, value)| owners.get(value).is_none_or(|own| *own == owner))
+                .all(|(owner, value)| owners.get(value).is_none_or(|it| *it == owner))
     }
 
     /// Returns the text before and after this id in another place, if that refers to it for every record.

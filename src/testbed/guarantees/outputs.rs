@@ -1,6 +1,6 @@
 //! The one family of guarantees on effects, for groups, callers and inputs, and for all of their outputs or one.
 
-use retrial_history::{Deviation, OutputSetup, ProgramEvent, Standing};
+use retrial_history::{Deviation, OutputSetup, ProgramEvent, Treatment};
 use retrial_model::Model;
 use retrial_plan::Guarantee;
 
@@ -69,7 +69,7 @@ fn with_totals<'a>(
         _ => None,
     });
     let has_totals = contract.select(output).any(|it| {
-        matches!(it.standing, Standing::Judged { has_totals: true, is_state, .. } if is_state || wanted != Deviation::Stale)
+        matches!(it.treatment, Treatment::Judged { has_totals: true, is_state, .. } if is_state || wanted != Deviation::Stale)
     });
     if has_totals {
         let accepted = model.requests.of(of).filter(|it| it.accepted.is_some()).count();
@@ -80,7 +80,7 @@ fn with_totals<'a>(
     }
     // Such an output would be right without the records, so it is no evidence.
     let is_unchanged = |output: &OutputSetup| {
-        matches!(output.standing, Standing::Judged { is_unchanged: true, .. })
+        matches!(output.treatment, Treatment::Judged { is_unchanged: true, .. })
     };
     if output.is_some() && contract.select(output).any(is_unchanged) {
         check.checked = 0;

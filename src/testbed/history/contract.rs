@@ -83,12 +83,12 @@ impl fmt::Display for Breach {
 #[allow(missing_docs)]
 pub struct OutputSetup {
     pub name: Arc<str>,
-    pub standing: Standing,
+    pub treatment: Treatment,
 }
 
 /// Whether a destination is judged.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Standing {
+pub enum Treatment {
     /// Every trial is compared with the contract.
     Judged {
         /// The fields that are masked, as a whole or in part.
@@ -110,17 +110,17 @@ pub enum Standing {
     NotJudged(String),
 }
 
-impl Standing {
+impl Treatment {
     /// Returns what a reader must know about it, as phrases.
     pub fn notes(&self) -> Vec<String> {
         const MAX_MASKED: usize = 20;
         match self {
-            Standing::Asked(why) => vec![format!("it looks like {why}")],
-            Standing::BestEffort(why) | Standing::NotJudged(why) => vec![why.clone()],
-            Standing::Judged { is_unchanged: true, .. } => {
+            Treatment::Asked(why) => vec![format!("it looks like {why}")],
+            Treatment::BestEffort(why) | Treatment::NotJudged(why) => vec![why.clone()],
+            Treatment::Judged { is_unchanged: true, .. } => {
                 vec!["records hardly change it, so a lost write would not show".into()]
             }
-            Standing::Judged { masked, has_totals, is_state, .. } => {
+            Treatment::Judged { masked, has_totals, is_state, .. } => {
                 let more = masked.len().checked_sub(MAX_MASKED).filter(|more| *more > 0);
                 let more = more.map(|more| format!("{more} more"));
                 let masked: Vec<_> = masked.iter().take(MAX_MASKED).cloned().chain(more).collect();
@@ -141,12 +141,12 @@ impl ContractSetup {
     /// True if some output is judged by a number or a final value.
     pub fn has_totals(&self) -> bool {
         let mut outputs = self.outputs.iter();
-        outputs.any(|it| matches!(it.standing, Standing::Judged { has_totals: true, .. }))
+        outputs.any(|it| matches!(it.treatment, Treatment::Judged { has_totals: true, .. }))
     }
 
     /// True if some output follows the records and cannot be judged.
     pub fn has_unjudged(&self) -> bool {
-        self.outputs.iter().any(|it| matches!(it.standing, Standing::NotJudged(_)))
+        self.outputs.iter().any(|it| matches!(it.treatment, Treatment::NotJudged(_)))
     }
 
     /// Returns the effects that a numbered record or request owes; `None` for a record of a real producer.
@@ -202,14 +202,14 @@ impl Question {
     }
 
     /// Returns the question about outputs that unusual records may have changed for all later records.
-    pub fn of_unusual_shares(of: &str, outputs: Vec<Arc<str>>) -> Question {
+    pub fn of_unusual_totals(of: &str, outputs: Vec<Arc<str>>) -> Question {
         let totals =
             if outputs.is_empty() { "the final state".into() } else { outputs.join(" and ") };
         let why = format!(
             "nothing shows what they should add to {totals}, so they may make up for the loss of an ordinary record. Only an \
              output with the id of each record, such as a ledger, would show that loss"
         );
-        Question { outputs, ..Question::untested(of, Untested::UnusualShares, &why) }
+        Question { outputs, ..Question::untested(of, Untested::UnusualTotals, &why) }
     }
 
     /// Returns the line that waives a name.

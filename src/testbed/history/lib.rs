@@ -35,7 +35,7 @@ mod system;
 mod transactions;
 mod trial;
 
-pub use contract::{Breach, ContractSetup, Deviation, OutputSetup, Question, Standing};
+pub use contract::{Breach, ContractSetup, Deviation, OutputSetup, Question, Treatment};
 pub use end::{AppendedRecord, Cleaning, FinalEvent, TransactionalBatch};
 pub use event::{Event, EventKind};
 pub use event_id::{END, EventId};

@@ -121,7 +121,7 @@ impl Setup {
         let effects = effects.filter(|it| !it.is_via && !it.is_alternative && !it.is_covered);
         let outputs =
             self.contracts.get(self.main_group(of)).into_iter().flat_map(|it| &it.outputs);
-        let outputs = outputs.filter(|it| matches!(it.standing, crate::Standing::Judged { .. }));
+        let outputs = outputs.filter(|it| matches!(it.treatment, crate::Treatment::Judged { .. }));
         let names = effects.map(|it| &*it.name).chain(outputs.map(|it| &*it.name));
         names.collect::<indexmap::IndexSet<_>>().into_iter().collect()
     }

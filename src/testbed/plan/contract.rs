@@ -419,7 +419,7 @@ pub enum Untested<'n> {
     /// What this output of the program's state has beside a position in its input.
     State(&'n str),
     /// The share of unusual records in totals and state, behind which the loss of another record can hide.
-    UnusualShares,
+    UnusualTotals,
     /// The headers and the body of a web service's responses.
     Responses,
     /// The partition of a record without a key, or with one that no earlier record and no serial run has.
@@ -470,7 +470,7 @@ impl std::fmt::Display for Untested<'_> {
             Untested::Partitions(output) => write!(f, "partitions of {output}"),
             Untested::State(output) => write!(f, "content of {output}"),
             Untested::Lag(topic) => write!(f, "lag of {topic}"),
-            Untested::UnusualShares => f.write_str("totals after unusual records"),
+            Untested::UnusualTotals => f.write_str("totals after unusual records"),
             Untested::Responses => f.write_str("the content of responses"),
             Untested::NewKeys => f.write_str("the partition of a new or null key"),
             Untested::RetryFields => f.write_str("further fields of retries"),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use retrial_history::{OutputSetup, ProgramEvent, Standing};
+use retrial_history::{OutputSetup, ProgramEvent, Treatment};
 use retrial_plan::Tolerance;
 use retrial_types::SortedSet;
 use retrial_verdicts::Trial;
@@ -41,14 +41,14 @@ fn contracts(trial: &Trial, layout: &Layout) -> String {
     let (mut out, setup) = (String::new(), &trial.history.setup);
     for (group, contract) in setup.contracts.iter().filter(|(_, it)| !it.outputs.is_empty()) {
         let members = setup.groups.get(group).map_or(&[][..], |it| &it.members);
-        let outputs = contract.outputs.iter().map(|OutputSetup { name, standing }| {
-            let how = match standing {
-                Standing::Judged { .. } => "judged",
-                Standing::Asked(_) => "compared",
-                Standing::BestEffort(_) => "best effort",
-                Standing::NotJudged(_) => "not judged",
+        let outputs = contract.outputs.iter().map(|OutputSetup { name, treatment }| {
+            let how = match treatment {
+                Treatment::Judged { .. } => "judged",
+                Treatment::Asked(_) => "compared",
+                Treatment::BestEffort(_) => "best effort",
+                Treatment::NotJudged(_) => "not judged",
             };
-            let notes = Some(standing.notes()).filter(|it| !it.is_empty());
+            let notes = Some(treatment.notes()).filter(|it| !it.is_empty());
             format!(
                 "{name}: {how}{}",
                 notes.map(|it| format!(" ({})", it.join("; "))).unwrap_or_default()

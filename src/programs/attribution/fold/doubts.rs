@@ -88,8 +88,8 @@ impl Subject {
             let lists = lists(&scope, &|field| ledger.ids.find_in(field));
             let matches = write.matches.iter().filter(|matched| matched.effect == effect);
             for work in matches.map(|matched| matched.work).filter(|work| is_regular(*work)) {
-                let own = lists.iter().filter(|(_, list)| list.contains(&work));
-                let fields = BTreeSet::from_iter(own.map(|(name, _)| name.clone()));
+                let containing = lists.iter().filter(|(_, list)| list.contains(&work));
+                let fields = BTreeSet::from_iter(containing.map(|(name, _)| name.clone()));
                 let sample = self.judge().class(work).sample(&self.plan);
                 let first = usual.entry(sample).or_insert_with(|| fields.clone());
                 if *first != fields && first.is_disjoint(&fields) {

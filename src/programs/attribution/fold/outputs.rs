@@ -46,7 +46,7 @@ impl Subject {
                 .spec
                 .destinations
                 .get(&output.destination)
-                .is_some_and(|own| own.writes_last && own.entries.is_none())
+                .is_some_and(|it| it.writes_last && it.entries.is_none())
             && self.ledger.last_write(event, output).is_some();
         let is_compared = self.spec.has_serial_run
             && output.medium != Medium::View

@@ -39,28 +39,32 @@ impl Subject {
         let effects = |write: &Write| {
             Vec::from_iter(write.matches.iter().map(|matched| (matched.work, matched.effect)))
         };
-        let own = effects(write);
-        if own.iter().all(|&(work, effect)| effect == spec.alternative() || ledger.is_waived(work))
+        let matched = effects(write);
+        if matched
+            .iter()
+            .all(|&(work, effect)| effect == spec.alternative() || ledger.is_waived(work))
         {
             // Elsewhere, a regular output may count for no single input.
             let is_exact = !destination.has_totals() && !destination.has_background;
-            let is_altered = own.is_empty()
+            let is_altered = matched.is_empty()
                 && ledger
                     .named_in(&write.output.content)
                     .iter()
                     .any(|work| !ledger.is_waived(*work));
             return is_exact.then_some(if is_altered {
                 Provenance::Altered
-            } else if own.iter().any(|(work, _)| !ledger.is_waived(*work)) {
+            } else if matched.iter().any(|(work, _)| !ledger.is_waived(*work)) {
                 Provenance::Alternative
             } else {
                 Provenance::Irregular
             });
         }
-        let is_repeated = own.iter().all(|&(work, effect)| ledger.inputs[work].count(effect) > 1);
+        let is_repeated =
+            matched.iter().all(|&(work, effect)| ledger.inputs[work].count(effect) > 1);
         let mut earlier = is_repeated.then(|| ledger.writes[..index].iter())?;
-        let first = earlier
-            .find(|first| first.output.destination == destination.name && effects(first) == own)?;
+        let first = earlier.find(|first| {
+            first.output.destination == destination.name && effects(first) == matched
+        })?;
         Some(Provenance::Repeats(first.output.record.clone()?, write.event))
     }
 
@@ -115,8 +119,8 @@ impl Subject {
             other.ledger.inputs.iter().enumerate().filter(|(work, input)| {
                 input.diverted_to.is_some() || other.ledger.is_waived(*work)
             });
-        let mut own = excused.flat_map(|(_, input)| ledger.named_in(&input.content));
-        let input = own.find_map(|work| {
+        let mut named = excused.flat_map(|(_, input)| ledger.named_in(&input.content));
+        let input = named.find_map(|work| {
             let input = &ledger.inputs[work];
             (self.is_incomplete(work) && input.diverted_to.is_none()).then_some(input)
         })?;

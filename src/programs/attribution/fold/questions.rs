@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use retrial_history::{Change, Deviation, EventId, Medium, OutputSetup, Question, Standing};
+use retrial_history::{Change, Deviation, EventId, Medium, OutputSetup, Question, Treatment};
 use retrial_plan::{Action, ContractPlan, Untested};
 
 use crate::{
@@ -194,7 +194,7 @@ impl<'q> Questions<'q> {
             let counts = || destination.effects(&class).map(|effect| self.count(work, effect));
             let has_other = || {
                 let mut items =
-                    self.judge.ledger.writes_to(&destination.name).flat_map(|own| &own.unmatched);
+                    self.judge.ledger.writes_to(&destination.name).flat_map(|it| &it.unmatched);
                 items.any(|item| item.named.contains(&work))
             };
             let missing = counts().any(|count| count == 0).then(|| {
@@ -282,7 +282,7 @@ impl<'q> Questions<'q> {
     /// Equal sends count in turn, so a repetition in one partition could make up for a loss in another.
     fn of_broadcasts(&self) -> Vec<Asked> {
         let (Judge { spec, ledger, .. }, mut all) = (self.judge, Vec::new());
-        for destination in spec.required().filter(|own| !own.broadcasts.is_empty()) {
+        for destination in spec.required().filter(|it| !it.broadcasts.is_empty()) {
             let (name, mut reached) = (&destination.name, BTreeMap::<_, BTreeSet<_>>::new());
             for write in ledger.writes_to(name).filter(|write| write.copies(self.logs) > 0) {
                 for matched in &write.matches {
@@ -294,8 +294,7 @@ impl<'q> Questions<'q> {
                 let usual = destination.broadcasts.get(&self.judge.class(work))?;
                 // If they differ between records, a partitioner may have chosen them.
                 let are_fixed = destination.broadcasts.values().all(|others| others == usual);
-                let count =
-                    partitions.iter().filter(|own| !are_fixed || usual.contains(own)).count();
+                let count = partitions.iter().filter(|it| !are_fixed || usual.contains(it)).count();
                 let usual =
                     Some(usual.len()).filter(|usual| count < *usual && self.is_complete(work))?;
                 let what = format!("{input} reached {count} of its {usual} partitions of {name}");
@@ -316,7 +315,7 @@ impl<'q> Questions<'q> {
         let Judge { spec, ledger, plan } = self.judge;
         let are_fixed =
             !plan.steps.iter().any(|step| matches!(step.action, Action::AddPartitions { .. }));
-        let keyed = spec.required().filter(|own| are_fixed && !own.partitions.is_empty());
+        let keyed = spec.required().filter(|it| are_fixed && !it.partitions.is_empty());
         let all = keyed.filter_map(|destination| {
             let (name, mut usual) = (&destination.name, destination.partitions.clone());
             let mut sends = ledger.writes_to(name).filter(|write| write.copies(self.logs) > 0);
@@ -326,8 +325,7 @@ impl<'q> Questions<'q> {
                 if write.follows_bad_record && !usual.contains_key(&key) {
                     return None;
                 }
-                let usual =
-                    Some(*usual.entry(key).or_insert(actual)).filter(|own| *own != actual)?;
+                let usual = Some(*usual.entry(key).or_insert(actual)).filter(|it| *it != actual)?;
                 let content = &write.output.content;
                 let what = format!(
                     "`{content}` went to partition {actual} of {name}, \
@@ -348,8 +346,8 @@ impl<'q> Questions<'q> {
     /// Asks about the outputs that cannot be compared, and those that the serial run itself may have lost.
     fn of_serial_run(&self) -> Vec<Asked> {
         let spec = self.judge.spec;
-        let unjudged = spec.setup.outputs.iter().filter_map(|OutputSetup { name, standing }| {
-            let Standing::NotJudged(why) = standing else { return None };
+        let unjudged = spec.setup.outputs.iter().filter_map(|OutputSetup { name, treatment }| {
+            let Treatment::NotJudged(why) = treatment else { return None };
             Some(Question { outputs: vec![name.clone()], ..Question::untested(self.of, name, why) })
         });
         let gaps = spec.required().filter_map(|destination| {

@@ -69,11 +69,11 @@ impl Subject {
                 && !self.spec.destinations.contains_key(&write.output.destination)
         });
         writes.flat_map(move |(index, write)| {
-            let own = write.matches.iter().filter(move |matched| {
+            let matching = write.matches.iter().filter(move |matched| {
                 matched.effect == self.spec.alternative()
                     && write.assumptions.iter().any(|assumed| assumed.work == matched.work)
             });
-            own.map(move |matched| (index, *matched))
+            matching.map(move |matched| (index, *matched))
         })
     }
 
@@ -81,12 +81,12 @@ impl Subject {
     fn completion(&self, index: usize, copy: Match, logs: &Logs) -> Option<Completion> {
         let writes = &self.ledger.writes;
         // A row may be marked as done after the retry.
-        let created = std::iter::successors(Some(index), |own| writes[*own].previous).last();
+        let created = std::iter::successors(Some(index), |it| writes[*it].previous).last();
         let follows = |effect: usize| {
-            let mut existing = writes.iter().enumerate().filter(|(_, own)| own.copies(logs) > 0);
+            let mut existing = writes.iter().enumerate().filter(|(_, it)| it.copies(logs) > 0);
             existing.find_map(|(at, write)| {
                 let mut all = write.matches.iter();
-                let first = all.find(|own| (own.work, own.effect) == (copy.work, effect))?;
+                let first = all.find(|it| (it.work, it.effect) == (copy.work, effect))?;
                 Some(Some(at) > created && first.receipt == copy.receipt)
             })
         };

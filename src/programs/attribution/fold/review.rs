@@ -100,8 +100,8 @@ impl Subject {
 
     /// Returns the writes to ask about. Every program logs its errors, and looks things up again after one. But only a destination
     /// of the serial run is in the contract, where its owner has read what it is taken for.
-    fn doubtful<'r>(&self, remains: &FinalWrites<'r>) -> Vec<(&'r Write, Further)> {
-        let mut all = residue(remains, |topic| self.reads.contains(topic));
+    fn doubtful<'r>(&self, final_writes: &FinalWrites<'r>) -> Vec<(&'r Write, Further)> {
+        let mut all = residue(final_writes, |topic| self.reads.contains(topic));
         all.retain(|(write @ Write { output, .. }, _)| {
             let is_new = self.spec.setup.select(Some(&output.destination)).next().is_none();
             self.spec.is_work(write, &self.ledger.ids) || (is_new && output.medium != Medium::Draft)
@@ -139,7 +139,7 @@ impl Subject {
                     events.push((write, ProgramEvent::Deviated { output, how, what: what.into() }));
                 }
                 (None, None, Some(_)) => {
-                    questions.push((None, Question::of_unusual_shares(&of, vec![output])))
+                    questions.push((None, Question::of_unusual_totals(&of, vec![output])))
                 }
                 (_, None, Some(answer)) => {
                     questions.push((
@@ -215,11 +215,11 @@ impl Subject {
 
     /// Describes an effect that may be written wrongly, because requests were accepted and none has ever had it.
     fn never_reached(&self) -> Option<String> {
-        let own = || {
+        let candidates = || {
             self.ledger.inputs.iter().enumerate().filter(|(work, _)| self.request(*work).is_some())
         };
         let (_, effect) = self.finals().find(|(index, _)| {
-            self.has_accepted && own().all(|(_, input)| !input.effects.contains_key(index))
+            self.has_accepted && candidates().all(|(_, input)| !input.effects.contains_key(index))
         })?;
         Some(format!(
             "no request has had the effect {}. Compare it with `retrial run --logs`. If ids are plain numbers, name their field with `id`",

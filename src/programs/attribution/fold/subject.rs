@@ -100,16 +100,16 @@ impl Subject {
     /// Gives a new input its ids.
     pub(super) fn identify(&mut self, work: InputIndex) {
         let (contract, topic) = (&self.spec.setup.contract, self.ledger.inputs[work].topic());
-        let own = self.judge().class(work).sample(&self.plan);
+        let sample_name = self.judge().class(work).sample(&self.plan);
         // An alternative of another service may be of a class that no serial run has.
-        let is_unlisted = self.ledger.is_waived(work) && !contract.ids.contains_key(&own);
+        let is_unlisted = self.ledger.is_waived(work) && !contract.ids.contains_key(&sample_name);
         let of_topic = topic.filter(|_| is_unlisted).and_then(|topic| {
             contract
                 .ids
                 .keys()
                 .find(|sample| sample.strip_prefix("topic ").map(topic_of) == Some(topic))
         });
-        self.ledger.identify(work, contract, of_topic.unwrap_or(&own));
+        self.ledger.identify(work, contract, of_topic.unwrap_or(&sample_name));
     }
 
     pub(super) fn emit(

@@ -40,9 +40,9 @@ impl Attribution {
     ) -> Self {
         let mut subjects = Vec::new();
         let subject = |name: &str, role| {
-            let own = specs.get(name).filter(|spec| spec.setup.problem.is_none()).cloned();
+            let usable = specs.get(name).filter(|spec| spec.setup.problem.is_none()).cloned();
             let spec =
-                own.unwrap_or_else(|| Arc::new(Spec::hand_written(plan, name, || ids(name))));
+                usable.unwrap_or_else(|| Arc::new(Spec::hand_written(plan, name, || ids(name))));
             Subject::new(plan, name, role, spec, patches)
         };
         for (name, group) in plan.groups.iter().filter(|(_, group)| group.is_program()) {
@@ -211,9 +211,9 @@ impl Attribution {
     pub fn finish(&mut self, logs: &Logs) -> Vec<Derived> {
         self.subjects.iter_mut().for_each(|subject| subject.withdraw_dead_letters(logs));
         for index in 0..self.subjects.len() {
-            let own = &self.subjects[index];
-            let mut others = self.subjects.iter().filter(|other| other.name != own.name);
-            let unanswered = others.find_map(|other| own.unanswered(other));
+            let asking = &self.subjects[index];
+            let mut others = self.subjects.iter().filter(|other| other.name != asking.name);
+            let unanswered = others.find_map(|other| asking.unanswered(other));
             let subject = &mut self.subjects[index];
             unanswered.inspect(|reason| subject.doubt(reason));
             subject.review();

@@ -159,7 +159,7 @@ pub fn quotes(text: &str, record: &Content) -> bool {
     };
     let is_filled = |text: &str, name: &str| {
         let values = after(text, name).filter(|(separator, value)| {
-            let word = value.split(|own: char| !own.is_alphanumeric() && own != '-').next();
+            let word = value.split(|it: char| !it.is_alphanumeric() && it != '-').next();
             separator.contains([':', '=']) && word.is_some_and(|word| !NULLS.contains(&word))
         });
         values.count() > leaves.iter().filter(|leaf| name_of(leaf).ends_with(name)).count()

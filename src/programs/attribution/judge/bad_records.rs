@@ -38,7 +38,7 @@ impl Judge<'_> {
         let has_key = |work: InputIndex| {
             let mut key = ledger.inputs[work].key().filter(|key| !is_null(&key.value)).peekable();
             key.peek().is_some()
-                && key.all(|key| content.fields.iter().any(|own| own.value.contains(&*key.value)))
+                && key.all(|key| content.fields.iter().any(|it| it.value.contains(&*key.value)))
         };
         let named = LazyCell::new(|| ledger.named_in(content));
         let (identified, mut others): (Vec<_>, Vec<_>) =
@@ -48,15 +48,15 @@ impl Judge<'_> {
         }
         let destination = self.spec.destinations.get(&write.output.destination);
         let is_usual = |work: InputIndex| {
-            let is_usual = |own, item| is_usual_without_key(own, &item, &ledger.inputs[work]);
+            let is_usual = |usual, item| is_usual_without_key(usual, &item, &ledger.inputs[work]);
             destination
-                .is_some_and(|own| self.items(write).into_iter().any(|item| is_usual(own, item)))
+                .is_some_and(|it| self.items(write).into_iter().any(|item| is_usual(it, item)))
         };
         let leaves = |work: InputIndex| payload(&ledger.inputs[work].content);
         others.retain(|&work| match ledger.defect(work).filter(|_| is_after(work)) {
             None => false,
             Some(Irregularity::Tombstone) => destination
-                .is_some_and(|own| self.items(write).iter().any(|item| is_empty_copy(own, item))),
+                .is_some_and(|it| self.items(write).iter().any(|item| is_empty_copy(it, item))),
             Some(Irregularity::MissingKey) => self.has_copy(write, work) || is_usual(work),
             // The usual output of a value that has only nulls has nothing else of it.
             Some(_) if leaves(work).all(|leaf| is_null(&leaf.value)) => {
@@ -78,7 +78,7 @@ impl Judge<'_> {
                 || fields.any(|field| is_null(&field.value));
         }
         // An item lacks the further readings of a field, such as the text in its Base64. A key may merely equal the only field of a value.
-        let mut fields = output.content.fields.iter().filter(|own| *own.name != *Field::KEY);
+        let mut fields = output.content.fields.iter().filter(|it| *it.name != *Field::KEY);
         let record = &self.with_absent_fields(work);
         fields.any(|field| quotes(&field.value, record))
             || self.items(write).iter().any(|item| has_subtree(item, record))
@@ -87,17 +87,18 @@ impl Judge<'_> {
     /// Returns a record, with a null for each field of its sample that an unusual one lacks. A copy may have further fields, but one
     /// of those would be a value that the record never had.
     fn with_absent_fields(&self, work: InputIndex) -> Cow<'_, Content> {
-        let (inputs, own) = (&self.ledger.inputs, &self.ledger.inputs[work].content);
+        let (inputs, received) = (&self.ledger.inputs, &self.ledger.inputs[work].content);
         let is_unusual = self.ledger.defect(work) == Some(Irregularity::Unusual);
         let Some(usual) = is_unusual.then(|| self.usual_records(work).next()).flatten() else {
-            return Cow::Borrowed(own);
+            return Cow::Borrowed(received);
         };
-        let mut paths = BTreeSet::from_iter(payload(own).map(|leaf| without_indices(&leaf.name)));
+        let mut paths =
+            BTreeSet::from_iter(payload(received).map(|leaf| without_indices(&leaf.name)));
         let absent = payload(&inputs[usual].content)
             .filter(|leaf| paths.insert(without_indices(&leaf.name)));
         let nulls =
             absent.map(|leaf| Field { value: "null".into(), is_literal: true, ..leaf.clone() });
-        let mut whole = own.clone();
+        let mut whole = received.clone();
         whole.fields.extend(nulls);
         Cow::Owned(whole)
     }
@@ -110,7 +111,7 @@ impl Judge<'_> {
             [Occasion::BadRecord, Occasion::Fault].map(|when| contract.alternative(name, when));
         let mut permitted = permitted.into_iter().flatten();
         !self.spec.destinations.contains_key(name)
-            && permitted.any(|own| own.instead_of.is_none() && own.content.is_empty())
+            && permitted.any(|it| it.instead_of.is_none() && it.content.is_empty())
             && self.has_copy(write, work)
     }
 
@@ -138,7 +139,7 @@ impl Judge<'_> {
             return true;
         }
         let items = self.items(write);
-        let mut own =
+        let mut written_items =
             items.iter().filter(|item| item.named.is_empty() || item.named.contains(&work));
         match spec.destinations.get(&output.destination) {
             Some(destination) => {
@@ -149,13 +150,13 @@ impl Judge<'_> {
                         self.is_usual_but_varied(&causes, item, [*usual, work])
                     })
                 };
-                own.all(|item| {
+                written_items.all(|item| {
                     is_permitted(item)
                         || is_varied(item)
                         || (!causes.is_empty() && self.passes_on(destination, write, item, work))
                 })
             }
-            None => is_usual || self.is_dead_letter(write, work) || own.all(is_permitted),
+            None => is_usual || self.is_dead_letter(write, work) || written_items.all(is_permitted),
         }
     }
 
@@ -234,13 +235,13 @@ impl Judge<'_> {
         let caused = destination.templates.iter().enumerate().filter(move |(template, cause)| {
             let owes = |other: &InputIndex| {
                 let known = Some(self.ledger.inputs[*other].slots());
-                self.owed(destination, *other).any(|(_, own)| match &own.fields {
+                self.owed(destination, *other).any(|(_, owed)| match &owed.fields {
                     // Its id may be too short to show.
-                    Some(fields) if !own.is_named => read(&cause.content, fields, known).is_some(),
-                    _ => own.template == *template,
+                    Some(fields) if !owed.is_named => read(&cause.content, fields, known).is_some(),
+                    _ => owed.template == *template,
                 })
             };
-            cause.sample.as_ref().is_none_or(|own| *own == sample)
+            cause.sample.as_ref().is_none_or(|it| *it == sample)
                 && (cause.times != Some(0) || (!similar.is_empty() && similar.iter().all(owes)))
         });
         caused.map(|(_, cause)| cause).collect()
@@ -311,10 +312,10 @@ fn is_usual_without_key(destination: &Destination, item: &Item, input: &Input) -
     contents.any(|content| {
         content.values().any(|pattern| pattern.contains("{value"))
             && ["", "null"].into_iter().any(|key| {
-                let mut own = content.clone();
-                own.retain(|name, pattern| pattern != KEY || item.fields.contains_key(name));
-                own.values_mut().for_each(|pattern| *pattern = pattern.replace(KEY, key));
-                read(&own, &item.fields, known).is_some()
+                let mut patterns = content.clone();
+                patterns.retain(|name, pattern| pattern != KEY || item.fields.contains_key(name));
+                patterns.values_mut().for_each(|pattern| *pattern = pattern.replace(KEY, key));
+                read(&patterns, &item.fields, known).is_some()
             })
     })
 }

@@ -31,9 +31,8 @@ impl Judge<'_> {
             return Vec::new();
         }
         let is_received = |sample: &Arc<str>| {
-            let mut earlier = (0..ledger.inputs.len()).filter(|own| ledger.inputs[*own].event < at);
-            earlier
-                .any(|own| self.class(own).sample(plan) == **sample && ledger.continues(own, work))
+            let mut earlier = (0..ledger.inputs.len()).filter(|it| ledger.inputs[*it].event < at);
+            earlier.any(|it| self.class(it).sample(plan) == **sample && ledger.continues(it, work))
         };
         let due = self.missing(work, has).into_iter().filter_map(|effect| {
             let (output, prerequisite) = spec.output_of(&self.class(work), effect);

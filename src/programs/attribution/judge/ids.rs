@@ -206,23 +206,21 @@ impl Time {
     /// Reads the time in a word.
     pub fn of(word: &str) -> Option<Self> {
         let parts = Vec::from_iter(word.split(':'));
-        let two = |digits: Option<&str>| digits.filter(|own| has_digit(own))?.parse::<f64>().ok();
+        let two = |digits: Option<&str>| digits.filter(|it| has_digit(it))?.parse::<f64>().ok();
         let clock = (1..parts.len()).find_map(|at| {
             let hour = two(parts[at - 1].get(parts[at - 1].len().checked_sub(2)?..))?;
             // In `order-17:1767225600`, the colon is no part of a time.
             let minute =
-                parts[at].split_at_checked(2).filter(|own| !own.1.starts_with(char::is_numeric));
-            let second = two(parts
-                .get(at + 1)
-                .filter(|_| parts[at].len() == 2)
-                .and_then(|own| own.get(..2)));
+                parts[at].split_at_checked(2).filter(|it| !it.1.starts_with(char::is_numeric));
+            let second =
+                two(parts.get(at + 1).filter(|_| parts[at].len() == 2).and_then(|it| it.get(..2)));
             Some((
                 hour,
-                60.0 * two(minute.map(|own| own.0))? + second.unwrap_or(0.0),
+                60.0 * two(minute.map(|it| it.0))? + second.unwrap_or(0.0),
                 parts[at..].concat(),
             ))
         });
-        let date = words(word).find_map(|own| Some((time(own)?, own.len())));
+        let date = words(word).find_map(|it| Some((time(it)?, it.len())));
         let local = match (date, &clock) {
             // The word of the date has the hour.
             (Some((date, _)), clock) => date + clock.as_ref().map_or(0.0, |(_, rest, _)| *rest),

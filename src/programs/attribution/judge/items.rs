@@ -253,15 +253,15 @@ impl Layout {
         items.collect()
     }
 
-    fn item(&self, own: &[Leaf<'_>], envelope: &[Leaf<'_>]) -> Item {
+    fn item(&self, leaves: &[Leaf<'_>], envelope: &[Leaf<'_>]) -> Item {
         let mut item = Item::default();
-        for work in own.iter().flat_map(|leaf| &leaf.named) {
+        for work in leaves.iter().flat_map(|leaf| &leaf.named) {
             if !item.named.contains(work) {
                 item.named.push(*work);
             }
         }
         item.envelope.extend(envelope.iter().map(|leaf| leaf.path.clone()));
-        for Leaf { path, field, .. } in own.iter().chain(envelope) {
+        for Leaf { path, field, .. } in leaves.iter().chain(envelope) {
             match item.fields.get_mut(path) {
                 // It is another reading of the same bytes.
                 Some(_) if field.is_incidental && !item.incidental.contains(path) => {}

@@ -124,13 +124,13 @@ impl Input {
 
     /// Returns how often an effect exists.
     pub fn count(&self, effect: usize) -> usize {
-        self.effects.get(&effect).into_iter().flatten().filter(|own| own.until.is_none()).count()
+        self.effects.get(&effect).into_iter().flatten().filter(|it| it.until.is_none()).count()
     }
 
     /// Ends the latest occurrence of an effect.
     pub fn retract(&mut self, effect: usize, at: EventId) {
         let mut all = self.effects.get_mut(&effect).into_iter().flatten();
-        all.rfind(|own| own.until.is_none()).expect("it was counted").until = Some(at);
+        all.rfind(|it| it.until.is_none()).expect("it was counted").until = Some(at);
     }
 
     /// Returns the fields of a record's key.
@@ -161,12 +161,12 @@ impl Input {
     /// Returns the receipt to which the machine's next such effect belongs: the earliest that still lacks it, or else the
     /// latest. A machine may also finish what another has stored.
     pub fn receipt(&self, machine: &str, effect: Option<usize>) -> Option<usize> {
-        let own =
+        let candidates =
             || self.receipts.iter().enumerate().filter(|(_, receipt)| *receipt.machine == *machine);
-        let open = own().find(|(_, receipt)| {
+        let open = candidates().find(|(_, receipt)| {
             receipt.is_open && effect.is_none_or(|e| !receipt.effects.contains(&e))
         });
-        let found = open.or_else(|| own().next_back()).map(|(at, _)| at);
+        let found = open.or_else(|| candidates().next_back()).map(|(at, _)| at);
         found.or(self.receipts.len().checked_sub(1))
     }
 }
@@ -321,17 +321,17 @@ impl Beginnings {
             Fact::Sent(record, _) => _ = begin(Origin::of_record(record), event.at),
             // A real program may have made its record at any time before it could send that.
             Fact::Output(output) => {
-                output.record.iter().for_each(|own| _ = begin(Origin::of_record(own), self.round));
+                output.record.iter().for_each(|it| _ = begin(Origin::of_record(it), self.round));
             }
             Fact::Input(input) => {
-                let own = match &input.source {
+                let sent_at = match &input.source {
                     Source::Record(delivery) => begin(Origin::of(delivery), event.at),
                     Source::Request(number) | Source::Response(number) => {
                         begin(Origin::Numbered(event.node.clone(), *number), event.at)
                     }
                 };
                 let others = self.oldest.filter(|(_, round)| *round == self.round);
-                self.oldest = Some((others.map_or(own, |(at, _)| own.min(at)), self.round));
+                self.oldest = Some((others.map_or(sent_at, |(at, _)| sent_at.min(at)), self.round));
             }
             Fact::RoundEnded => self.round = event.at,
             _ => {}
@@ -487,9 +487,9 @@ impl Ledger {
     /// A paused member may read a record from its socket after its successor, so the assignments order the owners. The receipts do
     /// only for a program that assigns partitions itself.
     fn is_zombie(&self, input: &Input, receipt: &Receipt, at: EventId) -> bool {
-        let assigned = |own: &Receipt, before: EventId| {
-            let all = self.assignments.get(&(own.machine.clone(), own.delivery.partition.clone()));
-            *all.into_iter().flatten().rfind(|event| **event < before).unwrap_or(&own.event)
+        let assigned = |it: &Receipt, before: EventId| {
+            let all = self.assignments.get(&(it.machine.clone(), it.delivery.partition.clone()));
+            *all.into_iter().flatten().rfind(|event| **event < before).unwrap_or(&it.event)
         };
         input.receipts.iter().any(|other| {
             other.machine != receipt.machine
@@ -647,7 +647,7 @@ impl Ledger {
 /// Returns the key of a record together with these further fields; `None` if it has no key.
 pub fn identity(content: &Content, names: &[String]) -> Option<Arc<str>> {
     let is_key = |field: &Field| field.name.starts_with(Field::KEY);
-    let own = content
+    let key_fields = content
         .fields
         .iter()
         .filter(|field| is_key(field) || names.iter().any(|name| **name == *field.name));
@@ -655,7 +655,7 @@ pub fn identity(content: &Content, names: &[String]) -> Option<Arc<str>> {
         .fields
         .iter()
         .any(is_key)
-        .then(|| Vec::from_iter(own.map(|field| &*field.value)).join("\0").into())
+        .then(|| Vec::from_iter(key_fields.map(|field| &*field.value)).join("\0").into())
 }
 
 pub fn entry_key(store: &NodeName, output: &Output) -> Option<EntryKey> {

@@ -37,7 +37,7 @@ pub mod variables;
 mod variations;
 
 use indexmap::IndexMap;
-use retrial_history::{Change, Field, Medium, Output, Standing};
+use retrial_history::{Change, Field, Medium, Output, Treatment};
 use retrial_plan::{Alternative, Occasion, Plan, ProducerPlan};
 
 use crate::judge::{
@@ -180,8 +180,7 @@ impl Judge<'_> {
                     self.divert(alternative, output, &item, work, reading);
                 }
             }
-            if reading.effects.len() == before
-                || destination.is_some_and(|own| own.entries.is_some())
+            if reading.effects.len() == before || destination.is_some_and(|it| it.entries.is_some())
             {
                 tracing::debug!(ids = ?item.named, "not attributed: no record owes this content by itself");
                 reading.unmatched.push(item);
@@ -297,7 +296,9 @@ impl Judge<'_> {
     /// True if it matters that an output cannot be read: its destination is compared, or the contract says nothing about it.
     pub fn may_hide_work(&self, output: &Output) -> bool {
         match self.spec.setup.select(Some(&output.destination)).next() {
-            Some(known) => matches!(known.standing, Standing::Judged { .. } | Standing::Asked(_)),
+            Some(known) => {
+                matches!(known.treatment, Treatment::Judged { .. } | Treatment::Asked(_))
+            }
             None => {
                 self.spec.has_serial_run
                     && output.medium != Medium::Printed

@@ -86,13 +86,13 @@ fn is_work_among_state(judge @ Judge { spec, ledger, .. }: &Judge<'_>, write: &W
 fn is_later_work(Judge { spec, ledger, .. }: &Judge<'_>, write: &Write) -> bool {
     let name = &write.output.destination;
     let is_data = |(field, word): &(&str, &str)| {
-        let number = word.trim_matches(|own: char| !own.is_ascii_digit());
+        let number = word.trim_matches(|it: char| !it.is_ascii_digit());
         let is_number = number.parse::<f64>().is_ok() && Time::of(word).is_none();
         (is_number && *field != "path") || ledger.inputs.iter().any(|input| input.has_value(word))
     };
     let is_new = |place: (&str, &str)| {
         let mut earlier = ledger.writes_to(name).filter(|other| other.is_at_start);
-        earlier.all(|other| own_words(other).all(|own| own != place))
+        earlier.all(|other| own_words(other).all(|it| it != place))
     };
     spec.of_start.contains(name)
         && !write.is_at_start
@@ -102,30 +102,32 @@ fn is_later_work(Judge { spec, ledger, .. }: &Judge<'_>, write: &Write) -> bool 
 
 /// Returns each word that a program has chosen, with the name of its field.
 fn own_words(write: &Write) -> impl Iterator<Item = (&str, &str)> {
-    let own = write.output.content.fields.iter().filter(|field| !field.is_incidental);
-    own.flat_map(|field| words(&field.value).into_iter().map(|word| (&*field.name, word)))
+    let fields = write.output.content.fields.iter().filter(|field| !field.is_incidental);
+    fields.flat_map(|field| words(&field.value).into_iter().map(|word| (&*field.name, word)))
 }
 
 /// Returns the writes that are unexpected unless their owner has intended them. `reads` has the group's own topics.
 pub fn residue<'r>(
-    remains: &FinalWrites<'r>,
+    final_writes: &FinalWrites<'r>,
     reads: impl Fn(&str) -> bool,
 ) -> Vec<(&'r Write, Further)> {
-    let writes = remains.judge.ledger.writes.iter().filter(|write| write.copies(remains.logs) > 0);
-    let later =
-        writes.filter(|write| !remains.is_delegated(write) && is_later_work(remains.judge, write));
+    let writes =
+        final_writes.judge.ledger.writes.iter().filter(|write| write.copies(final_writes.logs) > 0);
+    let later = writes.filter(|write| {
+        !final_writes.is_delegated(write) && is_later_work(final_writes.judge, write)
+    });
     let kinds = [
         (later.collect(), Further::Unowed),
-        (remains.further(&reads), Further::Unowed),
-        (remains.of_bad_records(), Further::OfBadRecord),
-        (order::after_alternative(remains), Further::AfterAlternative),
-        (order::reversed(remains), Further::Reversed),
-        (remains.extended_retries(&reads), Further::Retry),
+        (final_writes.further(&reads), Further::Unowed),
+        (final_writes.of_bad_records(), Further::OfBadRecord),
+        (order::after_alternative(final_writes), Further::AfterAlternative),
+        (order::reversed(final_writes), Further::Reversed),
+        (final_writes.extended_retries(&reads), Further::Retry),
     ];
     let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
     for (writes, doubt) in kinds {
         let open = writes.into_iter().filter(|write| {
-            let (judge, name) = (remains.judge, &write.output.destination);
+            let (judge, name) = (final_writes.judge, &write.output.destination);
             let is_waived = match is_work_among_state(judge, write) {
                 true => doubt.is_waived_by_name(judge, name),
                 false => doubt.is_waived(judge, name),

@@ -73,8 +73,8 @@ impl Class {
 
     /// True if it is a later part of the other's story.
     pub fn follows(&self, other: &Class, plan: &Plan) -> bool {
-        matches!((self, other), (Class::Generated(own, number), Class::Generated(first, same))
-        if number == same && plan.predecessors(own).any(|name| **name == **first))
+        matches!((self, other), (Class::Generated(producer, number), Class::Generated(first, same))
+        if number == same && plan.predecessors(producer).any(|name| **name == **first))
     }
 
     /// Returns the name of its sample in a contract.
@@ -106,16 +106,18 @@ fn contributors(
     story: &BTreeSet<InputIndex>,
     update: &Output,
 ) -> Vec<InputIndex> {
-    let own = |work: &InputIndex| inputs[*work].slots().values();
+    let values_of = |work: &InputIndex| inputs[*work].slots().values();
     let kind = |work: &InputIndex| {
-        (inputs[*work].topic(), Vec::from_iter(own(work).filter(|word| !has_digit(word))))
+        (inputs[*work].topic(), Vec::from_iter(values_of(work).filter(|word| !has_digit(word))))
     };
     let written =
         BTreeSet::from_iter(update.content.fields.iter().flat_map(|field| words(&field.value)));
     let shows = |work: &&InputIndex| {
         let mut others = story.iter().filter(|other| kind(other) != kind(work));
         others.all(|other| {
-            own(work).any(|word| written.contains(&**word) && own(other).all(|known| known != word))
+            values_of(work).any(|word| {
+                written.contains(&**word) && values_of(other).all(|known| known != word)
+            })
         })
     };
     story.iter().filter(shows).copied().collect()
@@ -305,10 +307,10 @@ impl SerialRun {
                 .fields
                 .iter()
                 .filter(|field| field.name.starts_with(Field::KEY));
-            let own =
+            let candidates =
                 key.flat_map(|field| words(&field.value)).filter_map(|word| stories.get(word));
             let Some(story) =
-                own.filter(|story| story.len() <= MAX_STORY).min_by_key(|story| story.len())
+                candidates.filter(|story| story.len() <= MAX_STORY).min_by_key(|story| story.len())
             else {
                 continue;
             };

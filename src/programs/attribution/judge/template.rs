@@ -181,7 +181,7 @@ fn read_word(pattern: &str, word: &str, known: Known<'_>) -> Option<String> {
         // A placeholder whose value is not known matches any text.
         let head = masked.split('{').take(1);
         let rest =
-            masked.split('{').skip(1).map(|own| own.split_once('}').map_or(own, |own| own.1));
+            masked.split('{').skip(1).map(|it| it.split_once('}').map_or(it, |(_, rest)| rest));
         let parts = Vec::from_iter(head.chain(rest)).into_iter();
         return (!is_null && matches_parts(parts, word)).then_some(masked);
     } else if let Some(choices) = inside("{any:") {

@@ -43,7 +43,7 @@ pub fn split(
     }
     let mut cuts = Vec::new();
     for size in (1..=MAX_IDS).rev().filter(|size| ids.len() > *size && ids.len() % size == 0) {
-        if ids.chunks(size).any(|own| own.iter().any(|id| id.1 != own[0].1)) {
+        if ids.chunks(size).any(|it| it.iter().any(|id| id.1 != it[0].1)) {
             continue;
         }
         let gaps = (size..ids.len()).step_by(size).map(|at| ids[at].0 - ids[at - 1].0 - 1);
@@ -58,13 +58,13 @@ pub fn split(
     let (_, size, bounds) =
         cuts.into_iter().rev().filter(|cut| cut.0 > (0, false)).max_by_key(|cut| cut.0)?;
     let mut parts = Vec::new();
-    for (element, own) in bounds.windows(2).zip(ids.chunks(size)) {
+    for (element, element_ids) in bounds.windows(2).zip(ids.chunks(size)) {
         // An element without an id, such as that of a malformed record, is a part of its own.
-        let mut ends = (own[size - 1].0 + 1..=element[1]).rev().take(MAX_WORDS);
+        let mut ends = (element_ids[size - 1].0 + 1..=element[1]).rev().take(MAX_WORDS);
         let end = ends
             .find(|end| text.fit(&text.part(&bounds, element[0]..*end)) > 0)
             .unwrap_or(element[1]);
-        parts.push((Some(own[0].1), text.part(&bounds, element[0]..end)));
+        parts.push((Some(element_ids[0].1), text.part(&bounds, element[0]..end)));
         parts.extend((end < element[1]).then(|| (None, text.part(&bounds, end..element[1]))));
     }
     Some(parts)

@@ -151,12 +151,12 @@ pub fn of_intermediate<'t>(
     templates: impl Iterator<Item = &'t Template>,
 ) -> Vec<(String, String)> {
     let mut places = BTreeMap::new();
-    for own in
+    for found_time in
         templates.flat_map(|content| readings(ledger, start, (write, item), content, has_clock))
     {
-        let how =
-            Now::parse(own.pattern).and_then(|now| own.distance(now, skew.as_secs_f64(), false));
-        let known = places.entry((own.field, own.position)).or_insert(how.clone());
+        let how = Now::parse(found_time.pattern)
+            .and_then(|now| found_time.distance(now, skew.as_secs_f64(), false));
+        let known = places.entry((found_time.field, found_time.position)).or_insert(how.clone());
         *known = known.take().and(how);
     }
     places.into_iter().filter_map(|((field, _), how)| Some((field.clone(), how?))).collect()
@@ -174,21 +174,21 @@ pub fn readings<'r>(
     let origins = item.named.iter().map(|work| &ledger.inputs[*work].origin);
     let named = origins.filter_map(|origin| ledger.beginnings.of_inputs.get(origin).copied());
     let (earliest, latest) = (named.clone().min(), named.max().unwrap_or(write.since));
-    let history = std::iter::successors(Some(write), |own| Some(&ledger.writes[own.previous?]));
+    let history = std::iter::successors(Some(write), |it| Some(&ledger.writes[it.previous?]));
     let mut all = Vec::new();
     for (field, patterns) in template {
         // Another record may have set the envelope of a batch, or an entry.
         let is_shared = item.envelope.contains(field) || write.previous.is_some();
         let since = |first: &Write| {
-            earliest.map_or(first.since, |own| if is_shared { own.min(first.since) } else { own })
+            earliest.map_or(first.since, |it| if is_shared { it.min(first.since) } else { it })
         };
         let actual = item.fields.get(field).map_or(Vec::new(), |value| words(value));
         for (position, (pattern, word)) in words(patterns).into_iter().zip(&actual).enumerate() {
-            let has_word = |own: &&Write| {
+            let has_word = |candidate: &&Write| {
                 let mut fields =
-                    own.output.content.fields.iter().filter(|own| *own.name == **field);
-                fields.any(|own| {
-                    own.value.contains(word) && words(&own.value).get(position) == Some(word)
+                    candidate.output.content.fields.iter().filter(|it| *it.name == **field);
+                fields.any(|it| {
+                    it.value.contains(word) && words(&it.value).get(position) == Some(word)
                 })
             };
             if is_selected(pattern) {
@@ -203,7 +203,7 @@ pub fn readings<'r>(
                     time,
                     item,
                     first,
-                    clocks: [[since(first), first.at], [latest, write.at]].map(|own| own.map(wall)),
+                    clocks: [[since(first), first.at], [latest, write.at]].map(|it| it.map(wall)),
                 });
             }
         }
@@ -213,15 +213,15 @@ pub fn readings<'r>(
 
 /// Returns the first write to each destination whose time the clock does not explain. A program may mean to use another
 /// time after a fault, so those are questions.
-pub fn check<'r>(remains: &FinalWrites<'r>) -> Vec<(&'r Destination, Finding)> {
-    let (judge, ledger) = (remains.judge, remains.judge.ledger);
+pub fn check<'r>(final_writes: &FinalWrites<'r>) -> Vec<(&'r Destination, Finding)> {
+    let (judge, ledger) = (final_writes.judge, final_writes.judge.ledger);
     let destinations = judge.spec.of_work().filter(|own| {
-        own.templates.iter().any(|cause| cause.content.values().any(|own| has_clock(own)))
+        own.templates.iter().any(|cause| cause.content.values().any(|it| has_clock(it)))
     });
     let findings = destinations.filter_map(|destination| {
         let mut writes = ledger.writes_to(&destination.name).filter(|write| {
             write.during.is_some()
-                && write.copies(remains.logs) > 0
+                && write.copies(final_writes.logs) > 0
                 && judge.bad_records(write).is_empty()
         });
         let finding = writes.find_map(|write| {
@@ -251,14 +251,14 @@ fn wrong_time(
     let wrong = matching.map(|content| {
         let all =
             readings(judge.ledger, WallTime::SIMULATION_START, (write, item), content, has_clock);
-        all.iter().find_map(|own| {
-            Some((own.field.clone(), own.difference(judge, destination, write.next.is_none())?))
+        all.iter().find_map(|it| {
+            Some((it.field.clone(), it.difference(judge, destination, write.next.is_none())?))
         })
     });
     let (field, how) = wrong.collect::<Option<Vec<_>>>()?.into_iter().next().or_else(|| {
         let clock = (WallTime::SIMULATION_START, judge.plan.clock_skew());
         let is_listed = |field: &String| {
-            destination.intermediate.get(field).is_some_and(|all| all.iter().any(|own| own == ANY))
+            destination.intermediate.get(field).is_some_and(|all| all.iter().any(|it| it == ANY))
         };
         write.next.and_then(|_| {
             of_intermediate(judge.ledger, clock, (write, item), contents)

@@ -6,7 +6,7 @@
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
-use retrial_history::{Medium, Standing};
+use retrial_history::{Medium, Treatment};
 
 use crate::{
     judge::{
@@ -128,8 +128,8 @@ impl<'r> FinalWrites<'r> {
                 None => Leftover::Unexpected,
             }
         };
-        let own = self.writes().filter(|write| write.output.destination == destination.name);
-        for write in own.filter(|write| !spec.must_remove(write, &ledger.ids)) {
+        let written = self.writes().filter(|write| write.output.destination == destination.name);
+        for write in written.filter(|write| !spec.must_remove(write, &ledger.ids)) {
             for item in &write.unmatched {
                 all.extend(item.named.iter().map(|work| (write, classify(write, item, *work))));
             }
@@ -215,14 +215,15 @@ impl<'r> FinalWrites<'r> {
 
     /// Returns the writes that are for a bad record, and have more than that record explains.
     pub fn of_bad_records(&self) -> Vec<&'r Write> {
-        let own = self.exposed().filter(|write| write.with_items().is_some() && self.is_own(write));
-        own.filter(|write| self.judge.exceeds_bad_records(write)).collect()
+        let written =
+            self.exposed().filter(|write| write.with_items().is_some() && self.is_own(write));
+        written.filter(|write| self.judge.exceeds_bad_records(write)).collect()
     }
 
     /// Returns the writes that count for nothing, and that no verdict covers. `reads` has the group's own topics.
     pub fn further(&self, reads: impl Fn(&str) -> bool) -> Vec<&'r Write> {
         let spec = self.judge.spec;
-        let compared = spec.destinations.values().filter(|own| own.entries.is_none());
+        let compared = spec.destinations.values().filter(|it| it.entries.is_none());
         let leftovers = compared.flat_map(|destination| {
             self.leftovers(destination).into_iter().filter_map(|(write, leftover)| match leftover {
                 Leftover::Covered | Leftover::Wrong(_) | Leftover::Repetition => None,
@@ -317,7 +318,7 @@ impl<'r> FinalWrites<'r> {
             };
             return (is_unaccounted || spec.must_remove(write, &ledger.ids)) && !is_for_bad_record;
         }
-        let standing = spec.setup.select(Some(name)).next().map(|known| &known.standing);
+        let treatment = spec.setup.select(Some(name)).next().map(|known| &known.treatment);
         // A bad record excuses no lock, unless the usual records of its sample leave one too.
         let is_excused = |work: &InputIndex| {
             !spec.must_remove(write, &ledger.ids)
@@ -334,13 +335,13 @@ impl<'r> FinalWrites<'r> {
         let is_unexpected = |item: &Item| match &self.judge.mentioned(output, item)[..] {
             [] if is_for_bad_record => !bad_records.iter().any(is_excused),
             [] => {
-                standing.is_none()
+                treatment.is_none()
                     || spec.must_remove(write, &ledger.ids)
                     || spec.is_unlisted(write, &ledger.ids)
             }
             works => works.iter().any(|work| !is_covered(item, *work)),
         };
-        !matches!(standing, Some(Standing::NotJudged(_)))
+        !matches!(treatment, Some(Treatment::NotJudged(_)))
             && self.judge.items(write).iter().any(is_unexpected)
     }
 }

@@ -62,8 +62,8 @@ type Owners<'b, 'r> = BTreeMap<Owner, Vec<&'b Binding<'r>>>;
 
 /// Returns the writes that break those rules. An id may be meant to be unique in one process only, and two sequences may agree
 /// by chance. So most are only questions.
-pub fn check<'r>(remains: &FinalWrites<'r>) -> Vec<(&'r Destination, Finding)> {
-    let existing = BTreeSet::from_iter(remains.writes().map(|write| write.event));
+pub fn check<'r>(final_writes: &FinalWrites<'r>) -> Vec<(&'r Destination, Finding)> {
+    let existing = BTreeSet::from_iter(final_writes.writes().map(|write| write.event));
     let exists = |binding: &&Binding<'_>| existing.contains(&binding.write.event);
     let mut findings = Vec::new();
     let mut report = |binding: &Binding<'r>, what: String, is_certain: bool| {
@@ -72,23 +72,23 @@ pub fn check<'r>(remains: &FinalWrites<'r>) -> Vec<(&'r Destination, Finding)> {
         findings
             .push((binding.destination, if is_certain { finding } else { finding.unless(answer) }));
     };
-    for (variable, owners) in bindings(remains) {
+    for (variable, owners) in bindings(final_writes) {
         let mut values = BTreeMap::<&str, Owners<'_, '_>>::new();
         for (owner, places) in &owners {
             let mut all = places.values().flatten();
             // An entry has had the value, even if it is overwritten by now.
-            for own in all.clone().filter(|own| matches!(owner, Owner::Entry(_)) || exists(own)) {
+            for own in all.clone().filter(|it| matches!(owner, Owner::Entry(_)) || exists(it)) {
                 values.entry(&own.value).or_default().entry(*owner).or_default().push(own);
             }
             if let Owner::Record(work) = owner
                 && let Some(binding @ Binding { value, write, .. }) =
-                    dangling(places, exists, remains)
+                    dangling(places, exists, final_writes)
             {
                 let what = format!(
                     "the outputs of {} disagree about {{${variable}}}: another lacks the {value} in `{}`",
-                    remains.judge.ledger.inputs[*work], write.output.content
+                    final_writes.judge.ledger.inputs[*work], write.output.content
                 );
-                report(binding, what, all.any(|own| own.is_incidental || is_random(&own.value)));
+                report(binding, what, all.any(|it| it.is_incidental || is_random(&it.value)));
             }
         }
         if variable.starts_with(NOT_UNIQUE) {
@@ -104,7 +104,7 @@ pub fn check<'r>(remains: &FinalWrites<'r>) -> Vec<(&'r Destination, Finding)> {
 /// Describes a value that several owners have, unless it is the id of one batch that has them all.
 fn shared<'b, 'r>(owners: &Owners<'b, 'r>) -> Option<(&'b Binding<'r>, String)> {
     let batches = owners.values().map(|bindings| {
-        BTreeSet::from_iter(bindings.iter().filter(|own| own.is_common).map(|own| own.write.event))
+        BTreeSet::from_iter(bindings.iter().filter(|it| it.is_common).map(|it| it.write.event))
     });
     let common = batches.reduce(|one, other| &one & &other)?;
     let (first, last) = (owners.values().next()?[0], *owners.values().next_back()?.last()?);
@@ -119,34 +119,34 @@ fn shared<'b, 'r>(owners: &Owners<'b, 'r>) -> Option<(&'b Binding<'r>, String)> 
 fn unlike_ids<'b, 'r>(values: &BTreeMap<&str, Owners<'b, 'r>>) -> Vec<(&'b Binding<'r>, String)> {
     let mut all =
         Vec::from_iter(values.values().filter_map(|owners| Some(owners.values().next()?[0])));
-    all.sort_by_key(|own| own.value.len());
-    let Some(usual) = all.get(all.len() / 2).map(|own| &own.value) else { return Vec::new() };
+    all.sort_by_key(|it| it.value.len());
+    let Some(usual) = all.get(all.len() / 2).map(|it| &it.value) else { return Vec::new() };
     let unlike = all.iter().filter(|Binding { value, .. }| {
-        let are_numbers = [value, usual].iter().all(|own| own.parse::<u64>().is_ok());
+        let are_numbers = [value, usual].iter().all(|it| it.parse::<u64>().is_ok());
         2 * value.len() < usual.len() && !are_numbers && !(is_random(value) && has_digit(value))
     });
     let describe = |own: &Binding<'_>| {
         format!("{} is {}, unlike an id such as {usual},", own.field, own.value)
     };
-    unlike.map(|own| (*own, describe(own))).collect()
+    unlike.map(|it| (*it, describe(it))).collect()
 }
 
 /// Returns a value of one variable of one record that refers to nothing.
 fn dangling<'b, 'r>(
     places: &'b Places<'r>,
     exists: impl Fn(&&Binding<'r>) -> bool,
-    remains: &FinalWrites<'_>,
+    final_writes: &FinalWrites<'_>,
 ) -> Option<&'b Binding<'r>> {
     let first = places.values().next()?.iter();
-    let first = Vec::from_iter(first.filter(|own| own.write.copies(remains.logs) > 0));
+    let first = Vec::from_iter(first.filter(|it| it.write.copies(final_writes.logs) > 0));
     // An output that is missing altogether is a loss.
     let places = places.values().map(|values| Vec::from_iter(values.iter().filter(&exists)));
     let places = Vec::from_iter(places.filter(|values| !values.is_empty()));
     let has = |values: &[&Binding<'_>], own: &Binding<'_>| {
         values.iter().any(|other| other.value == own.value)
     };
-    let is_everywhere = |own: &&Binding<'_>| places.iter().all(|values| has(values, own));
-    let unknown = places.iter().flatten().find(|own| !first.is_empty() && !has(&first, own));
+    let is_everywhere = |it: &&Binding<'_>| places.iter().all(|values| has(values, it));
+    let unknown = places.iter().flatten().find(|it| !first.is_empty() && !has(&first, it));
     unknown.or(places.last()?.last().filter(|_| !places[0].iter().any(is_everywhere))).copied()
 }
 
@@ -160,14 +160,14 @@ fn with_any_numbers(content: &Template) -> Template {
 }
 
 /// Returns the values of each variable, by their owners.
-fn bindings<'r>(remains: &FinalWrites<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Places<'r>>> {
-    let (judge, ledger) = (remains.judge, remains.judge.ledger);
+fn bindings<'r>(final_writes: &FinalWrites<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, Places<'r>>> {
+    let (judge, ledger) = (final_writes.judge, final_writes.judge.ledger);
     let mut all = BTreeMap::<_, BTreeMap<_, Places<'_>>>::new();
     let has_variable = |pattern: &String| pattern.contains("{$");
     let destinations = judge
         .spec
         .of_work()
-        .filter(|own| own.templates.iter().any(|cause| cause.content.values().any(has_variable)));
+        .filter(|it| it.templates.iter().any(|cause| cause.content.values().any(has_variable)));
     for destination in destinations {
         let mut add = |owner, (position, template): (_, usize), write, item: &Item, known| {
             let content = &destination.templates[template].content;
@@ -194,7 +194,8 @@ fn bindings<'r>(remains: &FinalWrites<'r>) -> BTreeMap<&'r str, BTreeMap<Owner, 
         let items = |write: &Write| write.items(&ledger.ids, &destination.layout);
         if destination.entries.is_some() {
             for (index, writes) in ledger.entries(&destination.name).into_iter().enumerate() {
-                for write in writes.into_iter().filter(|write| write.copies(remains.logs) > 0) {
+                for write in writes.into_iter().filter(|write| write.copies(final_writes.logs) > 0)
+                {
                     let Some(item) = items(write).pop() else { continue };
                     for template in 0..destination.templates.len() {
                         add(Owner::Entry(index), (None, template), write, &item, None);

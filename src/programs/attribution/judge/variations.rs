@@ -85,8 +85,8 @@ impl Variations {
             true => others.iter().all(|other| other.name != name),
             false => others.is_empty() && !is_common,
         };
-        let mut own = self.varied.iter().filter(has);
-        own.any(|pair| is_copy_of(pair) && !pair.gives(&name, Some(actual), actual))
+        let mut candidates = self.varied.iter().filter(has);
+        candidates.any(|pair| is_copy_of(pair) && !pair.gives(&name, Some(actual), actual))
     }
 }
 

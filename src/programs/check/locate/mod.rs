@@ -9,6 +9,9 @@
 //! | `stacks` | parses what each runtime prints |
 //! | `sources` | tells the user's frames from those of libraries, and quotes their lines |
 //! | `choice` | selects the thread that a moment is about |
+//!
+//! A request is recorded within its system call, so the kernel knows its thread. Node.js has no stack by then, so it gets a further
+//! trial with a script that reports the stack of each request.
 
 mod choice;
 mod moments;

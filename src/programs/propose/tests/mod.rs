@@ -14,7 +14,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use retrial_history::{
     Breach, Change, Content, Delivery, Deviation, EffectMatch, History, Input, Medium, Outcome,
-    Output, ProgramEvent, RecordId, Source, Standing, TrialEvent,
+    Output, ProgramEvent, RecordId, Source, Treatment, TrialEvent,
 };
 use retrial_plan::{ContractPlan, EventName, Irregularity, Plan};
 use retrial_scenario::{Scenario, contracts};
@@ -402,9 +402,9 @@ fn other_content_pays_for_nothing_unless_it_is_masked() {
     assert_eq!(judge_with("mask.POST = ['state']", CHARGE, &[0, 1, 2], failed), "");
     let invoice: Program = |i, _| format!("POST total=25 lines[0].id=order-{i}");
     assert_eq!(judge(invoice, &[0, 1, 2], "3; POST total=0 lines[0].id=order-3"), "lost 3");
-    let standing =
-        spec(&proposal(&plan(""), CHARGE).contract, CHARGE).setup.outputs[0].standing.clone();
-    assert!(matches!(standing, Standing::Judged { masked, .. } if masked == ["value.at"]));
+    let treatment =
+        spec(&proposal(&plan(""), CHARGE).contract, CHARGE).setup.outputs[0].treatment.clone();
+    assert!(matches!(treatment, Treatment::Judged { masked, .. } if masked == ["value.at"]));
 }
 
 #[test]
@@ -800,8 +800,8 @@ fn what_cannot_be_judged_is_said() {
         let Proposal { contract, disagreements, rejection, .. } =
             proposal(&plan(&format!("[contract.billing]\n{lines}")), program);
         let setup = spec(&contract, program).setup;
-        let unjudged = setup.outputs.iter().find_map(|output| match &output.standing {
-            Standing::NotJudged(why) => Some(why.clone()),
+        let unjudged = setup.outputs.iter().find_map(|output| match &output.treatment {
+            Treatment::NotJudged(why) => Some(why.clone()),
             _ => None,
         });
         disagreements

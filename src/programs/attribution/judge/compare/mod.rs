@@ -124,9 +124,9 @@ impl<'c> Comparer<'c> {
         }
         let mut findings = self.compare_totals();
         if self.has_unusual_records() && (!destination.is_overwritten() || !findings.is_empty()) {
-            let is_asked = !spec.setup.contract.waives(Untested::UnusualShares);
+            let is_asked = !spec.setup.contract.waives(Untested::UnusualTotals);
             let Question { what, answer, .. } =
-                Question::of_unusual_shares(self.writes.of, Vec::new());
+                Question::of_unusual_totals(self.writes.of, Vec::new());
             findings = Vec::from_iter(is_asked.then(|| Finding::unknown(&what).unless(answer)));
         }
         if self.until.is_none() && destination.entries.is_none() && destination.asked.is_none() {

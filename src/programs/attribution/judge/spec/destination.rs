@@ -6,7 +6,7 @@ use std::{
 };
 
 use indexmap::IndexMap;
-use retrial_history::{Change, EventId, Medium, Standing};
+use retrial_history::{Change, EventId, Medium, Treatment};
 use retrial_plan::{CausedOutput, ComparedBy, ContractPlan, Plan, matches_masked};
 
 use crate::judge::{
@@ -111,18 +111,18 @@ impl Destination {
         name: &Arc<str>,
         contract: &ContractPlan,
         run: &SerialRun,
-    ) -> Result<Self, Standing> {
+    ) -> Result<Self, Treatment> {
         let writes = || run.ledger.writes_to(name);
         let is_required = contract.level_of(name).is_some();
         let is_printed = writes().any(|write| write.output.medium == Medium::Printed);
         if let Some(reason) = contract.waiver(name) {
-            return Err(Standing::BestEffort(reason.to_owned()));
+            return Err(Treatment::BestEffort(reason.to_owned()));
         } else if is_printed && !is_required {
-            return Err(Standing::BestEffort("a log".into()));
+            return Err(Treatment::BestEffort("a log".into()));
         } else if let Some(why) =
             contract.untested.get(&**name).cloned().or_else(|| run.unreadable(name))
         {
-            return Err(Standing::NotJudged(why));
+            return Err(Treatment::NotJudged(why));
         }
         let is_named = |written: &String| matches_masked(written, name);
         let mask = contract.mask_of(name).to_vec();
@@ -289,7 +289,7 @@ impl Destination {
         self.is_merged || self.needs_whole_input()
     }
 
-    pub(super) fn standing(&self) -> Standing {
+    pub(super) fn treatment(&self) -> Treatment {
         let fields = self.templates.iter().flat_map(|cause| &cause.content);
         let masked = fields.filter_map(|(name, pattern)| {
             let part = if template::words(pattern).len() > 1 { "a part of " } else { "" };
@@ -304,13 +304,13 @@ impl Destination {
         });
         match &self.asked {
             _ if self.templates.is_empty() && self.has_background => {
-                Standing::BestEffort("written at the start or by a timer".into())
+                Treatment::BestEffort("written at the start or by a timer".into())
             }
             _ if self.templates.is_empty() => {
-                Standing::BestEffort("no record leaves anything there".into())
+                Treatment::BestEffort("no record leaves anything there".into())
             }
-            Some(reason) => Standing::Asked(reason.clone()),
-            None => Standing::Judged {
+            Some(reason) => Treatment::Asked(reason.clone()),
+            None => Treatment::Judged {
                 masked: masked
                     .chain(self.layout.mask.clone())
                     .collect::<BTreeSet<_>>()

@@ -72,12 +72,13 @@ fn gaps(
 /// Describes how the outputs of the first record differ from [`CausedOutput::first`], unless one of them has those values.
 fn describe_first(cause: &CausedOutput, matches: &[SerialOutput]) -> Option<String> {
     let expected: Fields = cause.first.clone().into_iter().collect();
-    let own = matches.iter().take_while(|output| output.work == matches[0].work).map(|output| {
-        let mut actual = output.fields.clone();
-        actual.retain(|name, _| expected.contains_key(name));
-        contrast(&actual, &expected)
-    });
-    let how = own.min_by_key(String::len).filter(|how| !how.is_empty())?;
+    let contrasts =
+        matches.iter().take_while(|output| output.work == matches[0].work).map(|output| {
+            let mut actual = output.fields.clone();
+            actual.retain(|name, _| expected.contains_key(name));
+            contrast(&actual, &expected)
+        });
+    let how = contrasts.min_by_key(String::len).filter(|how| !how.is_empty())?;
     Some(format!(
         "changed: {} of the first {}: {how}",
         cause.output,
@@ -200,9 +201,10 @@ impl Destination {
         });
         let mut candidates: Vec<_> = candidates.enumerate().collect();
         candidates.sort_by_key(|(_, matching)| matching.len());
-        let own = self.templates.iter().enumerate().filter(|(_, cause)| is_own(cause));
-        let mut left: Vec<_> =
-            own.flat_map(|(index, cause)| vec![index; cause.times.unwrap_or(1) as usize]).collect();
+        let of_sample = self.templates.iter().enumerate().filter(|(_, cause)| is_own(cause));
+        let mut left: Vec<_> = of_sample
+            .flat_map(|(index, cause)| vec![index; cause.times.unwrap_or(1) as usize])
+            .collect();
         let mut matched = vec![None; outputs.len()];
         for (output, matching) in candidates {
             let is_optional = |index: usize| {
@@ -214,7 +216,7 @@ impl Destination {
             let best = owed.or_else(|| {
                 optional.min_by_key(|(index, _)| self.templates[*index].sample.is_some())
             });
-            if let Some(at) = owed.and_then(|(index, _)| left.iter().position(|own| own == index)) {
+            if let Some(at) = owed.and_then(|(index, _)| left.iter().position(|it| it == index)) {
                 left.remove(at);
             }
             matched[output] = best.cloned();
@@ -281,13 +283,13 @@ impl Destination {
         fields: Fields,
     ) {
         let (cause, class) = (&self.templates[template], &run.classes[output.work]);
-        for (name, pattern) in cause.content.iter().filter(|(_, own)| template::has_clock(own)) {
+        for (name, pattern) in cause.content.iter().filter(|(_, it)| template::has_clock(it)) {
             let words =
                 output.item.fields.get(name).map_or(Vec::new(), |value| template::words(value));
             let times = template::words(pattern)
                 .into_iter()
                 .enumerate()
-                .filter(|(at, own)| template::has_clock(own) && *at < words.len());
+                .filter(|(at, word)| template::has_clock(word) && *at < words.len());
             let times = times.filter_map(|(at, _)| Time::among(&words, at));
             self.time_formats.extend(times.map(|time| (name.clone(), time.format)));
         }
@@ -306,8 +308,8 @@ impl Destination {
             extra.push(general.clone());
         }
         if matches!(class, Class::Generated(..)) {
-            let own = Expected { fields: Some(fields), ..general };
-            self.owed.entry(class.clone()).or_default().push(own);
+            let specific = Expected { fields: Some(fields), ..general };
+            self.owed.entry(class.clone()).or_default().push(specific);
         }
     }
 

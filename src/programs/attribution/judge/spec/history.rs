@@ -45,9 +45,9 @@ impl Spec {
         };
         let contents = |destination: &Destination, work: InputIndex| {
             let (sample, input) = (&run.samples[work], run.ledger.inputs[work].slots());
-            let own = destination.templates.iter();
-            let own = own.filter(|cause| cause.sample.as_ref() == Some(sample));
-            let values = own.flat_map(|cause| cause.content.values());
+            let causes = destination.templates.iter();
+            let causes = causes.filter(|cause| cause.sample.as_ref() == Some(sample));
+            let values = causes.flat_map(|cause| cause.content.values());
             let computed = values.map(|value| {
                 let value = template::fill(value, input);
                 let is_copy = input.values().any(|word| *word == value);
@@ -93,7 +93,7 @@ impl Destination {
             for (index, owed) in classes
                 .iter()
                 .filter_map(|class| self.owed.get(*class))
-                .flat_map(|own| own.iter().enumerate())
+                .flat_map(|it| it.iter().enumerate())
             {
                 let content = self.templates[owed.template].content.iter();
                 for (name, _) in content.filter(|(_, pattern)| pattern.contains(template::SERIAL)) {

@@ -92,7 +92,7 @@ impl Spec {
         };
         // The other waivers are about what a serial run shows, and there is none.
         let delays = Untested::Delays("").to_string();
-        let waivers = plan.contract.get(name).into_iter().flat_map(|own| own.waive.clone());
+        let waivers = plan.contract.get(name).into_iter().flat_map(|it| it.waive.clone());
         contract.waive.extend(waivers.filter(|(name, _)| name.starts_with(&delays)));
         let setup = Arc::new(ContractSetup { contract, ..ContractSetup::default() });
         let mut spec = Spec { declared, setup, other_single: Layout::whole(), ..Spec::default() };
@@ -127,10 +127,10 @@ impl Spec {
         spec.of_start = of_start.cloned().collect();
         let mut differences = gone(&setup.contract, run);
         for output in run.destinations() {
-            let standing = match Destination::new(output, &setup.contract, run) {
+            let treatment = match Destination::new(output, &setup.contract, run) {
                 Ok(mut destination) => {
                     differences.extend(destination.apply(plan, &setup.contract.ids, run).1);
-                    let standing = destination.standing();
+                    let treatment = destination.treatment();
                     let removals = destination.removals(plan, run);
                     spec.removals.extend(removals.map(|it| (output.clone(), it)));
                     if destination.is_emptied() {
@@ -140,12 +140,12 @@ impl Spec {
                     } else {
                         spec.destinations.insert(output.clone(), destination);
                     }
-                    standing
+                    treatment
                 }
-                Err(standing) => standing,
+                Err(treatment) => treatment,
             };
-            tracing::debug!(destination = &**output, ?standing);
-            setup.outputs.push(OutputSetup { name: output.clone(), standing });
+            tracing::debug!(destination = &**output, ?treatment);
+            setup.outputs.push(OutputSetup { name: output.clone(), treatment });
         }
         if !differences.is_empty() {
             differences.truncate(MAX_DIFFERENCES);
@@ -222,9 +222,9 @@ impl Spec {
     fn covered(&self, run: &SerialRun) -> Vec<usize> {
         let is_covered = |index: &usize| {
             let outputs = run.ledger.writes.iter().map(|write| &write.output);
-            let mut own =
+            let mut selected =
                 outputs.filter(|output| self.declared[*index].is_match(output)).peekable();
-            own.peek().is_some() && own.all(|output| self.requires(output))
+            selected.peek().is_some() && selected.all(|output| self.requires(output))
         };
         self.owed_by_all().filter(is_covered).collect()
     }
@@ -257,13 +257,13 @@ impl Spec {
 
     /// True if an output goes to one of those.
     pub fn requires(&self, output: &Output) -> bool {
-        self.destinations.get(&output.destination).is_some_and(|own| own.asked.is_none())
+        self.destinations.get(&output.destination).is_some_and(|it| it.asked.is_none())
     }
 
     /// Returns the required destinations and the ones whose entries expire. Such an entry may be a licence as well as a cache, so its content matters even
     /// while its owner has not said whether its loss does.
     pub fn of_work(&self) -> impl Iterator<Item = &Destination> {
-        self.destinations.values().filter(|own| own.asked.is_none() || !own.layout.is_permanent)
+        self.destinations.values().filter(|it| it.asked.is_none() || !it.layout.is_permanent)
     }
 
     /// True if a write of a trial adds an entry that counts for nothing, where the serial run removes entries again. Such a lock or
@@ -318,10 +318,14 @@ impl Spec {
 
     /// Returns the name of an effect that such an input owes, and its [`Expected::prerequisite`].
     pub fn output_of(&self, class: &Class, effect: usize) -> (&Arc<str>, Option<&Arc<str>>) {
-        let Some(own) = self.required().find(|own| own.effects(class).contains(&effect)) else {
+        let Some(destination) = self.required().find(|it| it.effects(class).contains(&effect))
+        else {
             return (&self.declared[effect].name, None);
         };
-        (&own.name, own.owed[class][effect - own.first_effect].prerequisite.as_ref())
+        (
+            &destination.name,
+            destination.owed[class][effect - destination.first_effect].prerequisite.as_ref(),
+        )
     }
 
     /// Returns the hand-written entries that every input owes.

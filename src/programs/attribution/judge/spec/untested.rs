@@ -3,7 +3,7 @@
 use super::{Destination, Spec};
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{Change, ContractSetup, Medium, Question, Standing};
+use retrial_history::{Change, ContractSetup, Medium, Question, Treatment};
 use retrial_plan::{ComparedBy, Plan, Untested, matches_pattern};
 
 use crate::judge::{ids::InputIndex, serial::SerialRun};
@@ -23,8 +23,7 @@ impl Spec {
             let mut templates =
                 self.destinations.values().flat_map(|destination| &destination.templates);
             self.owed_by_all().next().is_some()
-                || templates
-                    .any(|template| template.sample.as_ref().is_none_or(|own| own == sample))
+                || templates.any(|template| template.sample.as_ref().is_none_or(|it| it == sample))
         };
         // What a reply or a later part of a story causes is owed by the record whose id it has.
         let compared = run
@@ -54,8 +53,8 @@ impl Spec {
         {
             all.insert(Untested::Unchanged(name).to_string(), describe_unchanged(name));
         }
-        let unguarded = self.required().filter(|own| !own.writes_last || own.entries.is_some());
-        for Destination { name, .. } in unguarded.filter(|own| run.overwrites_other(&own.name)) {
+        let unguarded = self.required().filter(|it| !it.writes_last || it.entries.is_some());
+        for Destination { name, .. } in unguarded.filter(|it| run.overwrites_other(&it.name)) {
             let why = "it overwrites entries of another service there, and a late write of that one would not show";
             all.insert(Untested::Writers(name).to_string(), why.into());
         }
@@ -125,8 +124,8 @@ impl Spec {
         } else if let Some(unchanged) = self.required().next() {
             return Some(describe_unchanged(&unchanged.name));
         }
-        let unjudged = setup.outputs.iter().find_map(|output| match &output.standing {
-            Standing::NotJudged(why) => Some((&output.name, why)),
+        let unjudged = setup.outputs.iter().find_map(|output| match &output.treatment {
+            Treatment::NotJudged(why) => Some((&output.name, why)),
             _ => None,
         });
         if let Some((name, why)) = unjudged {
