@@ -12,6 +12,7 @@
 //! | `state` | the outputs that a program writes in order to read them back |
 //! | `splits` | the fields by which the records of another service may differ in kind |
 //! | `outputs` | how one destination can be compared, and what differs between the runs |
+//! | `removals` | the entries that many records remove, and that never exist |
 //! | `sums` | the numbers to which records add |
 //! | `masks` | the masked numbers that may be work |
 //! | `templates` | generalises the outputs of a sample's records |
@@ -35,6 +36,7 @@ mod merged;
 mod mirrors;
 mod outputs;
 mod patches;
+mod removals;
 mod splits;
 mod state;
 mod sums;
@@ -198,6 +200,9 @@ fn propose_split(
             continue;
         } else if runs[0].unreadable(output).is_some() {
             // The spec says why it is not judged.
+            continue;
+        }
+        if !removals::ask(&mut contract, &runs[0], output) {
             continue;
         }
         let given_mask = contract.mask_of(output).to_vec();
@@ -431,9 +436,9 @@ fn add(
     let (mut destination, matches) = fitted.ok()?;
     let mut with_sums = new.clone();
     let mut writes = runs[0].ledger.writes_to(output);
-    let is_counted = !destination.unnamed.is_empty();
+    let lacks_ids = !destination.unnamed.is_empty();
     if given != Some(&ComparedBy::Last)
-        && (!is_counted || writes.all(|it| it.output.change == Change::Append))
+        && (!lacks_ids || writes.all(|it| it.output.change == Change::Append))
     {
         sums::add(&mut with_sums.causes[contract.causes.len()..], &matches, &destination, &runs[0]);
     }
@@ -442,7 +447,7 @@ fn add(
     {
         (new, destination) = (with_sums, fitted);
     }
-    if is_counted
+    if destination.is_counted()
         || (found.by_final_value && destination.templates.iter().any(CausedOutput::has_sum))
     {
         new.compare.insert(name.clone(), ComparedBy::Sum);

@@ -24,7 +24,7 @@ pub(super) fn questions(
                 ("is taken for state, and is not compared".to_owned(), answer)
             }
             (_, Some(kind)) if matches!(medium, Medium::File | Medium::Request) => {
-                waived(&format!("is taken for {kind}, and may have further content"))
+                waived(&format!("is taken for {kind}, so a write with any other content passes"))
             }
             _ if proposed.background.contains_key(&**name) && medium != Medium::Printed => {
                 waived("is taken for the work of a timer, and may occur any number of times")

@@ -573,6 +573,10 @@ fn a_shared_entry_is_judged_by_its_final_value() {
         |i, _| if i == 3 { "table/1".into() } else { format!("table/{} last=order-{i}", i % 2) };
     assert_eq!(judge(erase, &[2, 3], ""), "");
     assert_eq!(judge(erase, &[0, 1, 2], ""), "Shortfall");
+    let returns: Program =
+        |i, _| if i == 1 { "table/0".into() } else { format!("table/0 last=order-{i}") };
+    let late = format!("{} 1; {} table/0", steps(returns, &[0], 0), steps(returns, &[2, 3], 0));
+    assert_eq!(judge(returns, &[], &late), "Stale, Shortfall");
 }
 
 #[test]
@@ -593,6 +597,15 @@ fn a_final_value_that_records_hardly_change_is_a_question_beside_any_other_outpu
     assert_eq!(untested(rounded, &answer), "");
     assert_ne!(untested(|i, _| format!("audit id=order-{i}; tiers/0 name=gold"), ""), "");
     assert_eq!(untested(|i, _| format!("audit id=order-{i}; prices/0 sku=lamp price={i}"), ""), "");
+}
+
+#[test]
+fn removals_of_one_missing_entry_are_not_compared() {
+    let contract = |program: Program| proposal(&plan(""), program).contract;
+    let shared = contract(|i, _| format!("audit id=order-{i}; pages/0"));
+    assert!(shared.untested.contains_key("pages") && shared.level_of("pages").is_none());
+    let mixed = contract(|i, _| format!("pages/1{i} id=order-{i}; pages/0"));
+    assert!(mixed.untested.contains_key("overwriting pages"), "{:?}", mixed.untested);
 }
 
 #[test]

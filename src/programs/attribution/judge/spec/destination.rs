@@ -262,7 +262,12 @@ impl Destination {
 
     /// True if some of it is judged only at the end.
     pub fn has_totals(&self) -> bool {
-        self.entries.is_some() || self.unnamed.keys().any(|fields| self.owner(fields).is_none())
+        self.entries.is_some() || self.is_counted()
+    }
+
+    /// True if several inputs cause equal outputs without an id, so that only their number can be compared.
+    pub fn is_counted(&self) -> bool {
+        self.unnamed.keys().any(|fields| self.owner(fields).is_none())
     }
 
     /// True if fewer than a tenth of the records whose samples write its entries change one. A price whose varied digits are

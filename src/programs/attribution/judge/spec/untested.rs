@@ -65,9 +65,7 @@ impl Spec {
                 let why = "an entry that it must remove again looks like those of its start or its timer, so a leftover would not show";
                 all.insert(Untested::Unexpected(name).to_string(), why.into());
             }
-            if !destination.unnamed.is_empty()
-                && setup.contract.comparison_of(name) == ComparedBy::Each
-            {
+            if destination.is_counted() && setup.contract.comparison_of(name) == ComparedBy::Each {
                 let why = "some of its outputs have no id, and the contract names no comparison for those. Run `retrial check --write`";
                 all.insert(format!("the number of outputs at {name}"), why.into());
             }
