@@ -36,7 +36,8 @@ fn the_readme_shows_the_test_of_the_example() {
 
 #[test]
 fn the_guide_shows_the_set_up_of_the_example() {
-    let guide = include_str!("../docs/guides/library.md");
+    let guide = include_str!("../docs/first-test.md");
+    assert!(guide.contains(include_str!("../examples/library/tests/billing.rs")));
     let manifest = include_str!("../examples/library/Cargo.toml");
     assert!(guide.contains(&manifest[manifest.find("[workspace]").unwrap()..]));
     assert!(guide.contains(include_str!("../examples/library/.cargo/config.toml")));

@@ -39,7 +39,7 @@
 //! | `RETRIAL_SEEDS=0..5000` | runs these seeds instead |
 //! | `RETRIAL_LOG=my_crate=debug` | prints `tracing` events, each with its virtual time and node |
 //!
-//! Your project needs `--cfg madsim` and an optimised profile; `docs/guides/library.md` has the lines to add.
+//! Your project needs `--cfg madsim` and an optimised profile; `docs/first-test.md` has the lines to add.
 
 mod library;
 

@@ -1,4 +1,4 @@
-//! Tests law 10 of `docs/concepts/verdicts.md`: all front ends give one result. It also tests what law 7 says about sweeps.
+//! Tests law 10 of `docs/verdicts.md`: all front ends give one result. It also tests what law 7 says about sweeps.
 
 use std::{fs, path::Path, process::Command, thread};
 

@@ -1,4 +1,4 @@
-//! Tests the laws of `docs/concepts/verdicts.md` on generated trials: here the first three, and in `runs` and `front_ends` the last five.
+//! Tests the laws of `docs/verdicts.md` on generated trials: here the first three, and in `runs` and `front_ends` the last five.
 //!
 //! `RETRIAL_SEEDS=1000..2000 cargo test --test sims laws -- --nocapture` tries other seeds, and prints what it compared.
 

@@ -1,4 +1,4 @@
-//! Tests laws 6 to 9 of `docs/concepts/verdicts.md`, which are about whole runs. It reads only what users get: the trace, and the
+//! Tests laws 6 to 9 of `docs/verdicts.md`, which are about whole runs. It reads only what users get: the trace, and the
 //! lines of `--json`.
 
 use std::collections::{BTreeMap, BTreeSet};

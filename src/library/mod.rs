@@ -10,6 +10,9 @@
 //! | `tallies` | judges the seeds of a check together |
 //! | `explain`, `paste` | shrink and describe a failure; write its trial as Rust |
 //! | `environment`, `regressions` | the test's name, its seeds and its log; its regression file |
+//!
+//! A `Program` is only keys of the scenario, and a function in the process is in `Plan::code`, which no file has. Its outputs
+//! record the same events as those of a real program, so the same guarantees judge both.
 
 #![allow(clippy::disallowed_methods, reason = "it reads files and variables outside of trials")]
 

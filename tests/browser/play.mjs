@@ -54,7 +54,7 @@ await button("Play").click();
 await page.locator(".flight").first().waitFor();
 await button("Pause").click();
 await goTo("Home");
-// As in docs/guides/lessons.md: until #4 has its tick.
+// As in docs/lessons.md: until #4 has its tick.
 await stepUntil("[data-kind=processed] .once", 5);
 const past = await text(".stage .strip td");
 await choose("billing/1", "Crash");

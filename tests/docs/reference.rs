@@ -118,7 +118,7 @@ fn the_reference_is_current() {
 }
 
 fn faults() -> String {
-    let introduction = "What [`retrial check`](../guides/check.md) lets a program's environment do. The names are those of its \
+    let introduction = "What [`retrial check`](../check.md) lets a program's environment do. The names are those of its \
                         report, of `--only` and of `--skip`. Every check also sends a trickle and a burst without a fault.";
     format!("# Faults of a check\n\n{introduction}\n{}", retrial_cli::Fault::reference())
 }

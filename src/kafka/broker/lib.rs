@@ -28,6 +28,12 @@
 //! | `peer` | a connection to another node |
 //! | `ids` | random UUIDs |
 //! | `events` | observing a node from outside |
+//!
+//! # A request
+//!
+//! 1. `server` reads a frame, checks its version, and looks the API up in the table of `retrial-broker-node`.
+//! 2. The API's file handles it. Produce appends to a `partition`, which owns a log.
+//! 3. The append wakes delayed fetches: `fetch_sessions/fetch_read.rs` waits for enough data, and `partition/read.rs` reads it.
 
 #![allow(missing_docs, reason = "the modules are public only for `retrial-broker-node`")]
 

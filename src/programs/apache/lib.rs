@@ -2,6 +2,9 @@
 //!
 //! Each is an unmodified JVM on the simulated kernel. Its internal events are inferred from its traffic and its files.
 //! The files are scanned before each send, so the history records an append before any client can learn of it.
+//!
+//! `release.rs` prepares a release once: its jars, a formatted log directory and a class archive. Log directories are always on the
+//! simulated disk. `README.md` lists what cannot be observed.
 
 mod coordinator_logs;
 mod coordinators;

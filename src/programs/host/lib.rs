@@ -18,6 +18,21 @@
 //! | `caller` | simulated HTTP clients that call it |
 //! | `state` | runs the queries and commands of expectations |
 //! | `error` | why a program cannot be installed |
+//!
+//! # A real program
+//!
+//! 1. `retrial_trap` starts it with a seccomp filter, and replaces the vDSO's clock functions. When all of its threads are blocked,
+//!    the simulation continues.
+//! 2. `retrial_wire` decodes its Kafka traffic. Where it would have to guess, it records `Uncertain`, and the dependent verdicts
+//!    are unknown.
+//! 3. The records that it receives, and the requests of a caller, are recorded as inputs. A request to a peer that no sink
+//!    understands is an output with unknown content.
+//! 4. Unless its contract is saved, `runner/serial.rs` makes two serial runs, once for all seeds and faults, and `retrial_propose`
+//!    writes one.
+//!
+//! With `[security]`, the program's end of each connection answers the TLS and SASL handshakes, with constant keys and nonces, and
+//! passes plaintext on. The commands of `[setup]` are the only client of a trial of their own (`runner/snapshot.rs`), and all other
+//! trials begin with copies of its directories.
 
 mod caller;
 mod catch_all;

@@ -48,6 +48,14 @@
 //! | 4 | `handler` | the dispatch table, and a file of handlers for each area |
 //! | 5 | `scheduler`, `noop` | the run loop, and the stacks of a program; calls without side effects, which a process handles on its fast path |
 //! | 5 | `run`, `unsupported`, `meter` | the entry point on Linux; the stub for other platforms; the overhead of supervision |
+//!
+//! A machine's mounts are one list of steps (`sandbox/layout.rs`). They build a mount namespace or, where the host forbids that, a
+//! table by which `translation` replaces the paths of each call. If a fault is aimed at a machine's disk, `disk` repeats every
+//! change of its real files on the simulated disk, from which the next start restores them.
+//!
+//! An intercepted call costs two context switches, so on x86-64 a process handles its most frequent harmless calls itself. That
+//! does not change the digest. Switches are cheaper if the trial's thread traps `rdtsc` as its programs do, so ordinary processes
+//! are started from it only with `host_command`. `README.md` lists the differences from Linux.
 
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux records them"))]
 mod dependencies;

@@ -8,6 +8,10 @@
 //! | `java`, `jvm_options` | builds Java code, and tunes a JVM |
 //! | `cache` | keeps prepared files between commands |
 //! | `disk` | puts real files on a simulated disk |
+//!
+//! With `run.tune-runtimes`, the first serial run records what its programs load, and later trials start with caches of that.
+//! `run.thread-switches` loads a Java agent, which lets the seed put a thread to sleep before a `synchronized` block or a call into
+//! `java.util.concurrent`.
 
 mod cache;
 mod command;

@@ -18,6 +18,26 @@
 //! | `copies` | the rows that each new id gets |
 //! | `local`, `mirror` | data in the files of a program's own machine, and copies of those files |
 //! | `server`, `installed` | the state of a real server, and its executable on the host |
+//!
+//! # A server and its rows
+//!
+//! Clients reach a server through a relay on its machine, which observes it in a session of its own before it passes a response on.
+//! So a write is in the history before a client can know of it. Writes that are missing after a recovery are lost.
+//!
+//! | server | how its writes are observed |
+//! |---|---|
+//! | PostgreSQL | Hidden triggers copy each changed row into a log table, with the client's machine |
+//! | MySQL | In the binary log, each session has the server id of its machine |
+//! | Redis | `MONITOR` shows the commands, and their keys are compared with a copy |
+//! | MongoDB | The oplog is applied to a copy. The writer of an entry is the open command with its session |
+//!
+//! # Files and SQLite
+//!
+//! Files have no responses to hold back. So the kernel calls the sinks after each turn of a thread, and before it changes a second
+//! file, and `mirror` reads only the changed ranges. `sqlite` applies the journal or the write-ahead log as recovery would. `file`
+//! takes all other files, and waits until a version is complete. After a power loss, both read everything again.
+//!
+//! `README.md` says what each sink does not observe, and how to add one.
 
 mod content;
 mod context;

@@ -9,6 +9,18 @@
 //! | `nemesis` | executes the plan's steps: injects and heals faults |
 //! | `watch` | matches events against the triggers of steps |
 //! | `acts` | reads events as kinds of action, with their actor and peer |
+//!
+//! # A fault
+//!
+//! 1. A scenario or a campaign provides a plan with steps. `runner/chaos.rs` turns `[chaos]` into steps, with the help of dry runs.
+//! 2. The nemesis sees each event as it is recorded, and executes a matching step before anything else happens. Of two faults that
+//!    overlap, neither ends the other (`nemesis/lasting.rs`).
+//! 3. The simulator stops a machine, drops a link's packets or fails a write. The node sees an `io::Error`, a timeout, or nothing
+//!    ever again.
+//!
+//! The runner's own state is its deadlines, the faults that it has injected, and the counts of its triggers. It queries the model
+//! to resolve roles and to decide when a phase ends. For what the history does not show, it asks the simulation: the timers and
+//! open requests of real programs, and the transaction markers on a leader's disk.
 
 mod acts;
 mod nemesis;

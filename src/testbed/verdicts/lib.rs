@@ -10,6 +10,20 @@
 //! | `trial` | the result of a finished trial |
 //!
 //! The checker shares no code with the system under test, and sees nothing but the history.
+//!
+//! # From events to a verdict
+//!
+//! 1. Clients record the start and the end of each call: ok, failed or unknown. Brokers record their state changes.
+//! 2. The model builds each table once. It lists every record that a log has had, and `fates/decide.rs` alone decides what became
+//!    of it.
+//! 3. A guarantee queries the model. It returns how much it checked, each exclusion with its event, and the anomalies. That alone
+//!    decides the verdict.
+//! 4. `diagnosis` gives each anomaly a cause: the earliest event that could have led to it. A protocol violation by Kafka itself
+//!    takes precedence. For a real program it adds the nearest faults, the printed errors and the record's timeline.
+//! 5. The report's `Tally` adds up the trials of a scenario, and alone says whether they passed.
+//!
+//! The invariants query the same model. Only those of replicas have state of their own: they replay each replica's log. If an
+//! invariant breaks and no exemption covers it, the process exits with 101.
 
 mod checker;
 mod coverage;
