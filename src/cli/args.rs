@@ -599,7 +599,7 @@ pub(super) struct Book {
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
 
-    /// Directories of scenario files, or `lessons` for those that come with Retrial
+    /// Directories of scenario files, numbers of lessons, or `lessons` for all that come with Retrial
     #[arg(long, value_name = "DIR", default_value = lessons::DIRECTORY)]
     pub lessons: Vec<PathBuf>,
 

@@ -60,7 +60,7 @@ pub fn contents(sections: &[Section], beside: &[Link], language: Option<&Catalog
         title = translate_escaped("Kafka's delivery guarantees, demonstrated", language),
         about = translate_escaped(
             "Each lesson asks a question, and then shows a recording of a simulated Kafka cluster. To break that cluster \
-             yourself, run `retrial play` with the number of the lesson.",
+             yourself, run `retrial play` with the lesson's file, or with its number if it comes with Retrial.",
             language
         ),
         style = include_str!("page/style.css"),
