@@ -101,7 +101,9 @@ fn other_content(
     item: &Item,
     reading: &mut Reading,
 ) -> Option<Assumption> {
-    let is_free = item.named.is_empty() && destination.amounts.is_empty();
+    // In the round of a bad record, new content may be that record's.
+    let is_free =
+        item.named.is_empty() && destination.amounts.is_empty() && !write.follows_bad_record;
     let actual = destination.compared(&item.fields).filter(|_| is_free)?;
     let inputs = judge.ledger.inputs.iter().enumerate().filter(|(_, input)| {
         !destination.unnamed.contains_key(&actual)

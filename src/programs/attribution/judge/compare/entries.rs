@@ -198,7 +198,10 @@ impl<'c> Comparer<'c> {
         let mut moment = EventId::default();
         // The owner's write of another field keeps what a zombie has left in this one.
         let is_kept = |at: usize| {
-            name.is_some() && at > 0 && found[at] == found[at - 1] && pair.found[at].1 != pair.found[at - 1].1
+            name.is_some()
+                && at > 0
+                && found[at] == found[at - 1]
+                && pair.found[at].1 != pair.found[at - 1].1
         };
         let trial = (0..found.len()).filter(|at| !is_kept(*at)).map(|at| {
             let (write, value) = (pair.found[at].0, &found[at]);
