@@ -404,6 +404,11 @@ pub(crate) fn why_dropped_by_program(
         Some((first, case.stop_after(&first.node, first.id).filter(|stop| *stop < poll.id)?))
     });
     let turn = turn_of(case, group, (partition, offset), poll.id..commit);
+    // With a running total, the work may have been done, and look like that of another record.
+    let is_skipped = || {
+        case.contract(group).is_none_or(|it| it.stateful.is_empty())
+            && has_worked_since(case, group, poll)
+    };
     let cause = if let Some(copy) = copy {
         let says = format!("{node} forwarded it to {}", at(copy.partition, copy.offset));
         why.push(Evidence::new(copy.event, says));
@@ -427,8 +432,7 @@ pub(crate) fn why_dropped_by_program(
     } else if let Some(failure) = failure_in(case, node, &turn) {
         why.push(failure);
         Cause::SkippedAfterError
-    } else if let Some((first, stop)) = interrupted.filter(|_| has_worked_since(case, group, poll))
-    {
+    } else if let Some((first, stop)) = interrupted.filter(|_| is_skipped()) {
         why[0].says = format!("{node} received {place} again, and did not work on it").into();
         why.push(Evidence::new(first.id, format!("{} received {place}", first.node)));
         why.push(evidence_of(case, case.history.event(stop)));
