@@ -77,6 +77,17 @@ impl Case {
     }
 }
 
+/// Requires that a check has passed, or has asked for nothing but a saved contract.
+#[track_caller]
+pub(crate) fn assert_passes_once_saved(report: &str) {
+    let mut open = report.split("\n? ").skip(1).map(|rest| rest.split("\n\n").next().unwrap());
+    let asks_to_save = |question: &str| {
+        Vec::from_iter(question.split_whitespace()).join(" ").contains("only with a saved contract")
+    };
+    let has_ended = report.contains("\nPASS") || report.contains("to answer");
+    assert!(has_ended && !report.contains('✗') && open.all(asks_to_save), "{report}");
+}
+
 #[test]
 #[ignore = "needs Go"]
 fn a_late_dead_letter_is_no_loss() {

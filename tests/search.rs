@@ -1,12 +1,13 @@
 //! `retrial check` finds bugs that need one part of its space, and passes their fixed twins. The programs are in
 //! `fixtures/outputs/search.go`.
 
-use crate::outputs::Case;
+use crate::outputs::{Case, assert_passes_once_saved};
 
 /// Requires that only the wrong twin gets this line, and that its finding fails until the bug is fixed. Returns its report.
 fn twins(name: &'static str, options: &str, line: &str) -> String {
     let case = Case::new(name);
-    let right = case.check(options, &[0]);
+    let right = case.check(options, &[0, 1]);
+    assert_passes_once_saved(&right);
     assert!(!right.contains(line), "{right}");
     let wrong = case.check(
         &format!("{options} --fail-fast --out out --env BUG=yes"),

@@ -14,7 +14,12 @@ fn check(mode: &str, values: &[&str], flags: &[&str], code: i32) -> String {
     let program = include_str!("fixtures/programs/accounts.py");
     let project = Project::new(&[("main.py", program), ("samples.jsonl", &samples)]);
     let mode = format!("--env=MODE={mode}");
-    project.check(code, &[&["--records=samples.jsonl", &mode], flags].concat())
+    let arguments = [&["--records=samples.jsonl", &mode], flags].concat();
+    // No check of a total passes unless its contract is saved.
+    match code == 0 && !flags.iter().any(|flag| flag.starts_with("--write")) {
+        true => project.check_saved(code, &arguments),
+        false => project.check(code, &arguments),
+    }
 }
 
 #[test]
@@ -26,12 +31,12 @@ fn a_running_total_must_survive_a_restart() {
         &report,
         &["gets 3 records", "✗ ledger writes a wrong value", "but value.balance is"],
     );
-    // Without an id, only the order of the outputs shows which record has the wrong one.
+    // Without an id, a total that starts again looks like that of an earlier record, so nothing shows a cause.
     let report = check("publishes", &[PAYMENT], &flags, 1);
-    assert_has(&report, &["✗ ledger writes a wrong value", "instead of", "survives a restart"]);
-    assert!(!report.contains("skipped-as-duplicate") && !report.contains("by-program"), "{report}");
+    assert_has(&report, &["✗ ledger loses work", "topic balances: lost"]);
+    assert!(!report.contains("skipped-as-duplicate") && !report.contains('→'), "{report}");
     let flags = [&flags[..], &["--set=groups.ledger.members=1"]].concat();
-    assert_has(&check("stores", &[PAYMENT], &flags, 0), &["gets 3 records", "PASS"]);
+    assert_has(&check("stores", &[PAYMENT], &flags, 0), &["PASS"]);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::fs;
 use crate::{
     clients::environment::python,
     discovery::{Project, assert_has},
-    outputs::Case,
+    outputs::{Case, assert_passes_once_saved},
 };
 
 const ORDER: &str = r#"{"topic": "orders", "key": "ORD-10482", "payload": {"id": "ORD-10482"}}"#;
@@ -22,7 +22,7 @@ fn with_samples(name: &'static str, samples: &[&str]) -> Case {
 /// Requires that the correct twin passes under this fault, and returns the report on the wrong one.
 fn twins(case: &Case, fault: &str) -> String {
     let options = format!("--records samples.jsonl --only {fault} --fail-fast");
-    case.check(&options, &[0]);
+    assert_passes_once_saved(&case.check(&options, &[0, 1]));
     case.check(&format!("{options} --env BUG=yes"), &[1])
 }
 
@@ -68,7 +68,8 @@ fn a_payment_may_be_read_before_its_order_unless_the_contract_rules_that_out() {
     assert_has(&twins(&case, "lag"), &["One story", "✗ worker loses work (overtook-predecessor)"]);
     let waiver =
         r#"--set contract.worker.waive."lag\u0020of\u0020orders"='a-payment-needs-the-order'"#;
-    case.check(&format!("--records samples.jsonl --only lag,kill --env BUG=yes {waiver}"), &[0]);
+    let options = format!("--records samples.jsonl --only lag,kill --env BUG=yes {waiver}");
+    assert_passes_once_saved(&case.check(&options, &[0, 1]));
 }
 
 #[test]
@@ -148,17 +149,14 @@ fn a_dead_letter_fails_too_and_only_the_service_that_drops_it_is_named() {
 /// Like [`twins`], for a web service.
 fn web_twins(name: &'static str, options: &str) -> String {
     let case = Case::new(name);
-    let check = |bug: &str, code| {
+    let check = |bug: &str, codes| {
         let rest = format!(
             "--pairs 0 --fail-fast --env CASE={name} --env BUG={bug} {options} -- ./service"
         );
-        case.run(
-            &[vec!["check", "--request", REQUEST], rest.split(' ').collect()].concat(),
-            &[code],
-        )
+        case.run(&[vec!["check", "--request", REQUEST], rest.split(' ').collect()].concat(), codes)
     };
-    check("no", 0);
-    check("yes", 1)
+    assert_passes_once_saved(&check("no", &[0, 1]));
+    check("yes", &[1])
 }
 
 #[test]
