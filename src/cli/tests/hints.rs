@@ -22,7 +22,8 @@ fn misplaced_flags(path: &Path, top: &clap::Command, found: &mut Vec<String>) {
     if path.extension().is_none_or(|it| it != "rs") {
         return;
     }
-    let own = path.to_str().unwrap().contains("/programs/check/").then_some("check");
+    let is_in = |part| path.to_str().unwrap().contains(part);
+    let own = (is_in("/programs/check/") || is_in("/programs/discover/")).then_some("check");
     for line in text_of(path).lines().filter(|it| !it.trim_start().starts_with("//")) {
         for (at, _) in line.match_indices("--").filter(|it| line[..it.0].ends_with([' ', '`', '(']))
         {

@@ -42,12 +42,15 @@ impl<P: Copy + Ord> BySubject<P> {
     }
 }
 
+/// A record, and the partition to which it was sent.
+type PlacedRecord = (RecordId, TopicPartition);
+
 /// Each index is built on first use.
 #[derive(Default)]
 pub(crate) struct Subjects {
     acked: OnceCell<BySubject<usize>>,
     send_ends: OnceCell<BySubject<usize>>,
-    sends: OnceCell<(Vec<(RecordId, TopicPartition)>, BySubject<usize>)>,
+    sends: OnceCell<(Vec<PlacedRecord>, BySubject<usize>)>,
     /// By the index of the partition, that of its lifetime, and that of the record.
     stored: OnceCell<(Vec<TopicPartition>, BySubject<[usize; 3]>)>,
     /// The partitions to which each client has sent.

@@ -79,7 +79,7 @@ impl Spec {
         }
         for (what, _) in run.updates.iter().filter(|(_, has_changed)| !**has_changed) {
             let why = "it changes nothing even without faults, so its loss would not show. Create what it should change, with \
-                       `--migrations` or with an earlier sample";
+                       `retrial check --migrations` or with an earlier sample";
             all.insert(Untested::Update(what).to_string(), why.into());
         }
         let uncompared = run.uncompared(plan, name, &setup.contract);
