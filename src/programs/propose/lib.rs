@@ -198,11 +198,10 @@ fn propose_split(
         {
             state::add(&mut contract, &runs[0], output);
             continue;
-        } else if runs[0].unreadable(output).is_some() {
+        } else if runs[0].unreadable(output).is_some()
+            || !removals::ask(&mut contract, &runs[0], output)
+        {
             // The spec says why it is not judged.
-            continue;
-        }
-        if !removals::ask(&mut contract, &runs[0], output) {
             continue;
         }
         let given_mask = contract.mask_of(output).to_vec();
@@ -234,14 +233,9 @@ fn propose_split(
         };
         if is_empty {
             // Further writes to a log are no work, even if no record causes one.
-            contract.ask.extend(
-                hint.filter(|it| {
-                    !is_work
-                        && *it != hints::LOOKUP
-                        && !contract.intermediate.contains_key(&**output)
-                })
-                .map(|it| (output.to_string(), it.to_owned())),
-            );
+            let is_log = !is_work && !contract.intermediate.contains_key(&**output);
+            let hint = hint.filter(|it| is_log && *it != hints::LOOKUP);
+            contract.ask.extend(hint.map(|it| (output.to_string(), it.to_owned())));
             continue;
         }
         matches.extend((before..).zip(outputs).filter(|_| is_work));
@@ -258,28 +252,9 @@ fn propose_split(
         let hint = hint.or((may_be_state && is_file).then_some(hints::METRIC));
         add_level(&mut contract, output, hint, is_printed, runs);
     }
-    let (mut disagreements, mut inconclusive) = (Vec::new(), late_outputs(&contract, &runs[0]));
-    for (output, obstacle, hint) in obstacles {
-        let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
-        let uncertainty =
-            if is_disagreement { Uncertainty::Disagreement } else { Uncertainty::Irregular };
-        let own = Inconclusive { output: output.to_string(), uncertainty };
-        let is_final = matches!(obstacle, Obstacle::NotGenerated | Obstacle::Snapshots);
-        inconclusive.extend((hint.is_none() && !is_final).then_some(own));
-        match obstacle {
-            Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
-            other => _ = contract.untested.insert(output.to_string(), other.reason()),
-        }
-    }
+    let (disagreements, inconclusive) = add_obstacles(&mut contract, obstacles, &runs[0]);
     variables::add(&mut contract, &matches);
-    for (output, field) in numbers {
-        let causes = contract.causes.iter().filter(|cause| cause.output == **output);
-        if causes.filter_map(|cause| cause.content.get(&field)).any(|it| it.contains(MASKED)) {
-            contract
-                .untested
-                .insert(Untested::Masked(output, &field).to_string(), MAY_HIDE_WORK.into());
-        }
-    }
+    ask_about_masks(&mut contract, numbers);
     state::widen(&mut contract, runs);
     waive_uncompared(&mut contract, plan, name, &runs[0]);
     // Its owner may have replaced a variable with a mask.
@@ -291,6 +266,40 @@ fn propose_split(
     let rejection =
         hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
     Proposal { contract, disagreements, rejection, inconclusive }
+}
+
+/// Lists the outputs that cannot be compared as untested. Returns the [`Proposal::disagreements`] and the [`Proposal::inconclusive`].
+fn add_obstacles(
+    contract: &mut ContractPlan,
+    obstacles: Vec<(&Arc<str>, Obstacle, Option<&str>)>,
+    run: &SerialRun,
+) -> (Vec<String>, Vec<Inconclusive>) {
+    let (mut disagreements, mut inconclusive) = (Vec::new(), late_outputs(contract, run));
+    for (output, obstacle, hint) in obstacles {
+        let is_disagreement = matches!(obstacle, Obstacle::Disagreement(_));
+        let uncertainty =
+            if is_disagreement { Uncertainty::Disagreement } else { Uncertainty::Irregular };
+        let undecided = Inconclusive { output: output.to_string(), uncertainty };
+        let is_final = matches!(obstacle, Obstacle::NotGenerated | Obstacle::Snapshots);
+        inconclusive.extend((hint.is_none() && !is_final).then_some(undecided));
+        match obstacle {
+            Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
+            other => _ = contract.untested.insert(output.to_string(), other.reason()),
+        }
+    }
+    (disagreements, inconclusive)
+}
+
+/// Asks about each of these numeric fields that is still masked, and has not become a variable.
+fn ask_about_masks(contract: &mut ContractPlan, numbers: Vec<(&Arc<str>, String)>) {
+    for (output, field) in numbers {
+        let causes = contract.causes.iter().filter(|cause| cause.output == **output);
+        if causes.filter_map(|cause| cause.content.get(&field)).any(|it| it.contains(MASKED)) {
+            contract
+                .untested
+                .insert(Untested::Masked(output, &field).to_string(), MAY_HIDE_WORK.into());
+        }
+    }
 }
 
 /// Returns the required outputs that the run may have attributed to a later part of their story.

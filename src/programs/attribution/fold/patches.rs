@@ -17,11 +17,14 @@ use crate::judge::{
     template::{Fields, contrast, differences},
 };
 
+/// See [`Patches::mask`]. The number is the effect that the item is closest to.
+pub type ProposeMask = fn(&Unmatched<'_>, &Destination, usize, &Fields) -> (Vec<String>, bool);
+
 /// The lines that a proposer would add to a contract.
 #[derive(Clone, Copy)]
 pub struct Patches {
     /// Returns the fields to mask, given the expected ones, and whether the item then repeats the work of its entry.
-    pub mask: fn(&Unmatched<'_>, &Destination, usize, &Fields) -> (Vec<String>, bool),
+    pub mask: ProposeMask,
     /// Returns the entries of `permit` that an item may be, the narrowest first.
     pub permit: fn(&Unmatched<'_>) -> Vec<Alternative>,
     /// Returns the line that lists the ids of a sample, given an output that has none of the known ones.
